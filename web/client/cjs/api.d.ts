@@ -265,7 +265,8 @@ export interface SendOptions {
     separateCaption?: boolean;
     /**
      * The user's consent to plain text. Without it, a client that lacks the option `encryption` fails a message with
-     * `cannot-encrypt` if its store has the conversation as encrypted. A client with that option still encrypts.
+     * `cannot-encrypt` if the user has turned encryption on in the conversation, on any device, or if its store has the
+     * conversation as encrypted. A client with that option still encrypts.
      */
     mayBeUnencrypted?: boolean;
     /**

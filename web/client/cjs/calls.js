@@ -21,9 +21,9 @@ __export(calls_exports, {
   calls: () => calls
 });
 module.exports = __toCommonJS(calls_exports);
-var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var GROUPS_MAX = 200;
 var MEMBERS_CACHE_MS = 3e4;
 var Callers = class {
@@ -113,7 +113,7 @@ var Capture = class {
   #onChange;
   /** @type {Set<MediaStreamTrack>} */
   #running = /* @__PURE__ */ new Set();
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   #isClosed = false;
   /** @param {MediaDevices} mediaDevices @param {Devices} devices It can change. @param {() => void} onChange */
   constructor(mediaDevices, devices, onChange) {
@@ -252,22 +252,22 @@ var proposalId = (id) => `jm-propose-${id}`;
 function compose(outgoing) {
   const { send, id, to, reason, isVideo, isTieBreak, isAutomatic, migratedTo, seconds } = outgoing;
   const media = send === "propose" ? ["audio", ...isVideo ? ["video"] : []] : [];
-  const messageId = send === "propose" ? proposalId(id) : (0, import_chunk_NBNIUYZZ.randomId)();
-  return (0, import_chunk_NBNIUYZZ.export_xml)(
+  const messageId = send === "propose" ? proposalId(id) : (0, import_chunk_LDSE47Y2.randomId)();
+  return (0, import_chunk_LDSE47Y2.export_xml)(
     "message",
     { type: "chat", to, id: messageId },
-    (0, import_chunk_NBNIUYZZ.export_xml)(
+    (0, import_chunk_LDSE47Y2.export_xml)(
       send,
-      { xmlns: import_chunk_5ZNTCJZH.CALLS, id },
-      media.map((one) => (0, import_chunk_NBNIUYZZ.export_xml)("description", { xmlns: import_chunk_5ZNTCJZH.RTP, media: one })),
-      reason && (0, import_chunk_NBNIUYZZ.export_xml)("reason", { xmlns: import_chunk_5ZNTCJZH.JINGLE }, (0, import_chunk_NBNIUYZZ.export_xml)(reason)),
-      isTieBreak && (0, import_chunk_NBNIUYZZ.export_xml)("tie-break"),
-      migratedTo && (0, import_chunk_NBNIUYZZ.export_xml)("migrated", { to: migratedTo }),
-      send === "finish" && (0, import_chunk_NBNIUYZZ.export_xml)("seconds", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }, `${seconds}`)
+      { xmlns: import_chunk_NN3KIIYZ.CALLS, id },
+      media.map((one) => (0, import_chunk_LDSE47Y2.export_xml)("description", { xmlns: import_chunk_NN3KIIYZ.RTP, media: one })),
+      reason && (0, import_chunk_LDSE47Y2.export_xml)("reason", { xmlns: import_chunk_NN3KIIYZ.JINGLE }, (0, import_chunk_LDSE47Y2.export_xml)(reason)),
+      isTieBreak && (0, import_chunk_LDSE47Y2.export_xml)("tie-break"),
+      migratedTo && (0, import_chunk_LDSE47Y2.export_xml)("migrated", { to: migratedTo }),
+      send === "finish" && (0, import_chunk_LDSE47Y2.export_xml)("seconds", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }, `${seconds}`)
     ),
-    isAutomatic && (0, import_chunk_NBNIUYZZ.export_xml)("automatic", { xmlns: import_chunk_5ZNTCJZH.CONVERSATIONS }),
-    (0, import_chunk_NBNIUYZZ.export_xml)("origin-id", { xmlns: import_chunk_5ZNTCJZH.STANZA_ID, id: messageId }),
-    (0, import_chunk_NBNIUYZZ.export_xml)("store", { xmlns: import_chunk_5ZNTCJZH.HINTS })
+    isAutomatic && (0, import_chunk_LDSE47Y2.export_xml)("automatic", { xmlns: import_chunk_NN3KIIYZ.CONVERSATIONS }),
+    (0, import_chunk_LDSE47Y2.export_xml)("origin-id", { xmlns: import_chunk_NN3KIIYZ.STANZA_ID, id: messageId }),
+    (0, import_chunk_LDSE47Y2.export_xml)("store", { xmlns: import_chunk_NN3KIIYZ.HINTS })
   );
 }
 var Messages = class {
@@ -301,9 +301,9 @@ var Messages = class {
   /** Older versions of Conversations learn from the receipt (XEP-0184) that a device rings. @param {Element} proposal */
   sendReceipt(proposal) {
     const { from, id } = proposal.attrs;
-    if (!proposal.getChild("request", import_chunk_5ZNTCJZH.RECEIPTS)) return;
-    const receipt = (0, import_chunk_NBNIUYZZ.export_xml)("received", { xmlns: import_chunk_5ZNTCJZH.RECEIPTS, id });
-    this.connection?.send((0, import_chunk_NBNIUYZZ.export_xml)("message", { type: "chat", to: from, id: (0, import_chunk_NBNIUYZZ.randomId)() }, receipt));
+    if (!proposal.getChild("request", import_chunk_NN3KIIYZ.RECEIPTS)) return;
+    const receipt = (0, import_chunk_LDSE47Y2.export_xml)("received", { xmlns: import_chunk_NN3KIIYZ.RECEIPTS, id });
+    this.connection?.send((0, import_chunk_LDSE47Y2.export_xml)("message", { type: "chat", to: from, id: (0, import_chunk_LDSE47Y2.randomId)() }, receipt));
   }
   /** @param {Element} stanza */
   #transmit(stanza) {
@@ -355,8 +355,8 @@ var Inbox = class {
       if (!call) this.#receiveStep(message2);
       else if (from === this.#session.connection?.fullAddress && call.id === this.#listener.call()?.id)
         this.#proposedAt = record.time;
-      else if ((0, import_chunk_NBNIUYZZ.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
-        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_EU2TAQKI.RING_MS;
+      else if ((0, import_chunk_LDSE47Y2.bare)(from) === record.conversation && from !== record.conversation && call.id.length <= ID_LENGTH_MAX) {
+        const endsAt = Math.min(record.time, this.#session.clock.now()) + import_chunk_IQNVZRS3.RING_MS;
         this.#receiveProposal({ ...call, from, endsAt, stanza });
       }
     }
@@ -366,8 +366,8 @@ var Inbox = class {
     const { from = "" } = stanza.attrs;
     const call = this.#listener.call();
     if (call?.peer !== record.conversation || record.kind === "error") return;
-    const isOwn = (0, import_chunk_NBNIUYZZ.bare)(from) === this.#session.account;
-    if (!isOwn && stanza.getChild("ringing", import_chunk_5ZNTCJZH.CALLS)?.attrs.id === call.id)
+    const isOwn = (0, import_chunk_LDSE47Y2.bare)(from) === this.#session.account;
+    if (!isOwn && stanza.getChild("ringing", import_chunk_NN3KIIYZ.CALLS)?.attrs.id === call.id)
       return this.#listener.apply({ type: "ringing", from });
     if (record.kind !== "call" || record.target !== call.id) return;
     const { step, isTieBreak, isAutomatic } = record;
@@ -375,7 +375,7 @@ var Inbox = class {
       /** @type {'proceed' | 'reject' | 'retract' | 'finish'} */
       step
     );
-    const isUnanswered = (0, import_chunk_NBNIUYZZ.hasRungOut)(record, this.#proposedAt);
+    const isUnanswered = (0, import_chunk_LDSE47Y2.hasRungOut)(record, this.#proposedAt);
     if (!isOwn)
       return this.#listener.apply({
         type,
@@ -394,7 +394,7 @@ var Inbox = class {
   }
   /** @param {Arrived} proposal */
   #receiveProposal(proposal) {
-    const peer = (0, import_chunk_NBNIUYZZ.bare)(proposal.from);
+    const peer = (0, import_chunk_LDSE47Y2.bare)(proposal.from);
     const key = keyOf(peer, proposal.id);
     if (peer === this.#session.account || this.#settled.has(key) || this.#undecided.has(key))
       return;
@@ -407,17 +407,17 @@ var Inbox = class {
   }
   /** @param {Arrived} proposal */
   async #search(proposal) {
-    const peer = (0, import_chunk_NBNIUYZZ.bare)(proposal.from);
+    const peer = (0, import_chunk_LDSE47Y2.bare)(proposal.from);
     const key = keyOf(peer, proposal.id);
     if (proposal.endsAt <= this.#session.clock.now()) return this.#settle(key);
     if (await this.#callers.isMember(peer) && this.#undecided.has(key)) this.#ring(proposal);
   }
   /** @param {Arrived} proposal */
   #ring(proposal) {
-    this.#settle(keyOf((0, import_chunk_NBNIUYZZ.bare)(proposal.from), proposal.id));
+    this.#settle(keyOf((0, import_chunk_LDSE47Y2.bare)(proposal.from), proposal.id));
     if (this.#contacts.isBlocked(proposal.from)) return;
     if (proposal.endsAt > this.#session.clock.now()) this.#listener.propose(proposal);
-    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_EU2TAQKI.RING_MS;
+    if (proposal.id === this.#listener.call()?.id) this.#proposedAt = proposal.endsAt - import_chunk_IQNVZRS3.RING_MS;
   }
   /** @param {string} key */
   #settle(key) {
@@ -441,21 +441,21 @@ var CONDITIONS = {
   "unsupported-info": "feature-not-implemented"
 };
 function answer({ attrs: { id, from } }, refusal) {
-  if (!refusal) return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "result", id, to: from });
-  const error = (0, import_chunk_NBNIUYZZ.export_xml)(
+  if (!refusal) return (0, import_chunk_LDSE47Y2.export_xml)("iq", { type: "result", id, to: from });
+  const error = (0, import_chunk_LDSE47Y2.export_xml)(
     "error",
     { type: "cancel" },
-    (0, import_chunk_NBNIUYZZ.export_xml)(CONDITIONS[refusal] ?? refusal, { xmlns: import_chunk_5ZNTCJZH.STANZA_ERRORS }),
-    refusal in CONDITIONS && (0, import_chunk_NBNIUYZZ.export_xml)(refusal, { xmlns: JINGLE_ERRORS })
+    (0, import_chunk_LDSE47Y2.export_xml)(CONDITIONS[refusal] ?? refusal, { xmlns: import_chunk_NN3KIIYZ.STANZA_ERRORS }),
+    refusal in CONDITIONS && (0, import_chunk_LDSE47Y2.export_xml)(refusal, { xmlns: JINGLE_ERRORS })
   );
-  return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "error", id, to: from }, error);
+  return (0, import_chunk_LDSE47Y2.export_xml)("iq", { type: "error", id, to: from }, error);
 }
 var Requests = class {
   #session;
   #id;
   #device;
   #onGone;
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   #isClosed = false;
   /** In the order in which they were first sent. @type {Set<Pending>} */
   #pending = /* @__PURE__ */ new Set();
@@ -474,7 +474,7 @@ var Requests = class {
       session.stanzas.on((stanza) => {
         const { from, type } = stanza.attrs;
         if (!stanza.is("presence") || from !== device) return;
-        const isLibrary = stanza.getChild("c", import_chunk_5ZNTCJZH.CAPS)?.attrs.node === (0, import_chunk_EU2TAQKI.capabilities)().attrs.node;
+        const isLibrary = stanza.getChild("c", import_chunk_NN3KIIYZ.CAPS)?.attrs.node === (0, import_chunk_IQNVZRS3.capabilities)().attrs.node;
         if (!type && (hasLeft || isLibrary)) this.#wake();
         hasLeft = type === "unavailable";
       })
@@ -482,7 +482,7 @@ var Requests = class {
   }
   /** @param {string} action @param {Child} children @param {Record<string, string | undefined>} [attributes] */
   compose(action, children, attributes) {
-    return (0, import_chunk_NBNIUYZZ.export_xml)("jingle", { xmlns: import_chunk_5ZNTCJZH.JINGLE, action, sid: this.#id, ...attributes }, children);
+    return (0, import_chunk_LDSE47Y2.export_xml)("jingle", { xmlns: import_chunk_NN3KIIYZ.JINGLE, action, sid: this.#id, ...attributes }, children);
   }
   /**
    * The next request waits while this one cannot be delivered, and then briefly for its answer.
@@ -1026,13 +1026,13 @@ function writeSection(content, role) {
   return (content.isRejected ? head.replace(" 9 ", " 0 ") : head) + attributes.map((one) => one ? `a=${one}\r
 ` : "").join("");
 }
-var isAudioOrVideo = (element) => ["audio", "video"].includes(element.getChild("description", import_chunk_5ZNTCJZH.RTP)?.attrs.media ?? "");
+var isAudioOrVideo = (element) => ["audio", "video"].includes(element.getChild("description", import_chunk_NN3KIIYZ.RTP)?.attrs.media ?? "");
 function readContent(element) {
-  const description = element.getChild("description", import_chunk_5ZNTCJZH.RTP);
+  const description = element.getChild("description", import_chunk_NN3KIIYZ.RTP);
   const media = description?.attrs.media;
   if (!description || !media || !isAudioOrVideo(element))
     throw new Error("A content is neither audio nor video.");
-  const headerExtensions = description.getChildren("rtp-hdrext", import_chunk_5ZNTCJZH.RTP_EXTENSIONS).map(({ attrs }) => ({ id: Number(attrs.id), uri: token(attrs.uri) }));
+  const headerExtensions = description.getChildren("rtp-hdrext", import_chunk_NN3KIIYZ.RTP_EXTENSIONS).map(({ attrs }) => ({ id: Number(attrs.id), uri: token(attrs.uri) }));
   const codecs = description.getChildren("payload-type").flatMap((one) => readCodec(one, description) ?? []);
   return {
     name: token(element.attrs.name),
@@ -1051,7 +1051,7 @@ function readContent(element) {
       semantics: token(group.attrs.semantics),
       ssrcs: group.getChildren("source").map(({ attrs }) => token(attrs.ssrc))
     })),
-    allowsMixedExtensions: Boolean(description.getChild(MIXED, import_chunk_5ZNTCJZH.RTP_EXTENSIONS)),
+    allowsMixedExtensions: Boolean(description.getChild(MIXED, import_chunk_NN3KIIYZ.RTP_EXTENSIONS)),
     transport: readTransport(element)
   };
 }
@@ -1062,7 +1062,7 @@ function readCodec(element, description) {
     ({ attrs }) => attrs.name ? [token(attrs.name), optionalToken(attrs.value)] : [token(attrs.value)]
   );
   const feedback = [element, description].flatMap(
-    (parent) => parent.getChildren("rtcp-fb", import_chunk_5ZNTCJZH.RTP_FEEDBACK)
+    (parent) => parent.getChildren("rtcp-fb", import_chunk_NN3KIIYZ.RTP_FEEDBACK)
   );
   return {
     payloadType: Number(id),
@@ -1077,9 +1077,9 @@ function readCodec(element, description) {
   };
 }
 function readTransport(content) {
-  const transport = content.getChild("transport", import_chunk_5ZNTCJZH.ICE);
+  const transport = content.getChild("transport", import_chunk_NN3KIIYZ.ICE);
   const { ufrag, pwd } = transport?.attrs ?? {};
-  const fingerprint = transport?.getChild("fingerprint", import_chunk_5ZNTCJZH.DTLS);
+  const fingerprint = transport?.getChild("fingerprint", import_chunk_NN3KIIYZ.DTLS);
   const { hash, setup } = fingerprint?.attrs ?? {};
   return {
     ...ufrag && pwd && { ufrag, pwd },
@@ -1087,7 +1087,7 @@ function readTransport(content) {
   };
 }
 function readCandidates(content) {
-  const all = content.getChild("transport", import_chunk_5ZNTCJZH.ICE)?.getChildren("candidate") ?? [];
+  const all = content.getChild("transport", import_chunk_NN3KIIYZ.ICE)?.getChildren("candidate") ?? [];
   return all.flatMap(({ attrs }) => {
     try {
       return writeCandidate({
@@ -1108,38 +1108,38 @@ function readCandidates(content) {
   });
 }
 var hasBundle = (jingle) => jingle.getChildren("group", GROUPING).some(({ attrs }) => attrs.semantics === "BUNDLE");
-var writeBundle = (contents) => (0, import_chunk_NBNIUYZZ.export_xml)(
+var writeBundle = (contents) => (0, import_chunk_LDSE47Y2.export_xml)(
   "group",
   { xmlns: GROUPING, semantics: "BUNDLE" },
-  contents.map(({ name }) => (0, import_chunk_NBNIUYZZ.export_xml)("content", { name }))
+  contents.map(({ name }) => (0, import_chunk_LDSE47Y2.export_xml)("content", { name }))
 );
 function writeContent({ name, media, senders, rtp, sources, sourceGroups, allowsMixedExtensions, transport }, creator) {
   const ssrcs = [...new Set(sources.map(({ ssrc }) => ssrc))];
-  const parametersOf = (ssrc) => sources.filter((one) => one.ssrc === ssrc && one.value).map(({ name: name2, value }) => (0, import_chunk_NBNIUYZZ.export_xml)("parameter", { name: name2, value }));
-  const description = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const parametersOf = (ssrc) => sources.filter((one) => one.ssrc === ssrc && one.value).map(({ name: name2, value }) => (0, import_chunk_LDSE47Y2.export_xml)("parameter", { name: name2, value }));
+  const description = (0, import_chunk_LDSE47Y2.export_xml)(
     "description",
-    { xmlns: import_chunk_5ZNTCJZH.RTP, media },
+    { xmlns: import_chunk_NN3KIIYZ.RTP, media },
     rtp.codecs.map(writeCodec),
     rtp.headerExtensions.map(
-      ({ id, uri }) => (0, import_chunk_NBNIUYZZ.export_xml)("rtp-hdrext", { xmlns: import_chunk_5ZNTCJZH.RTP_EXTENSIONS, id, uri })
+      ({ id, uri }) => (0, import_chunk_LDSE47Y2.export_xml)("rtp-hdrext", { xmlns: import_chunk_NN3KIIYZ.RTP_EXTENSIONS, id, uri })
     ),
-    allowsMixedExtensions && (0, import_chunk_NBNIUYZZ.export_xml)(MIXED, { xmlns: import_chunk_5ZNTCJZH.RTP_EXTENSIONS }),
+    allowsMixedExtensions && (0, import_chunk_LDSE47Y2.export_xml)(MIXED, { xmlns: import_chunk_NN3KIIYZ.RTP_EXTENSIONS }),
     sourceGroups.map(
-      (group) => (0, import_chunk_NBNIUYZZ.export_xml)(
+      (group) => (0, import_chunk_LDSE47Y2.export_xml)(
         "ssrc-group",
         { xmlns: SOURCES, semantics: group.semantics },
-        group.ssrcs.map((ssrc) => (0, import_chunk_NBNIUYZZ.export_xml)("source", { ssrc }))
+        group.ssrcs.map((ssrc) => (0, import_chunk_LDSE47Y2.export_xml)("source", { ssrc }))
       )
     ),
-    ssrcs.map((ssrc) => (0, import_chunk_NBNIUYZZ.export_xml)("source", { xmlns: SOURCES, ssrc }, parametersOf(ssrc))),
-    (0, import_chunk_NBNIUYZZ.export_xml)("rtcp-mux")
+    ssrcs.map((ssrc) => (0, import_chunk_LDSE47Y2.export_xml)("source", { xmlns: SOURCES, ssrc }, parametersOf(ssrc))),
+    (0, import_chunk_LDSE47Y2.export_xml)("rtcp-mux")
   );
   const { hash, setup, fingerprint } = transport;
-  const dtls = (0, import_chunk_NBNIUYZZ.export_xml)("fingerprint", { xmlns: import_chunk_5ZNTCJZH.DTLS, hash, setup }, fingerprint);
-  return (0, import_chunk_NBNIUYZZ.export_xml)("content", { creator, name, senders }, description, writeTransport(transport, dtls));
+  const dtls = (0, import_chunk_LDSE47Y2.export_xml)("fingerprint", { xmlns: import_chunk_NN3KIIYZ.DTLS, hash, setup }, fingerprint);
+  return (0, import_chunk_LDSE47Y2.export_xml)("content", { creator, name, senders }, description, writeTransport(transport, dtls));
 }
 function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFeedback }) {
-  return (0, import_chunk_NBNIUYZZ.export_xml)(
+  return (0, import_chunk_LDSE47Y2.export_xml)(
     "payload-type",
     {
       id: payloadType,
@@ -1147,13 +1147,13 @@ function writeCodec({ payloadType, name, clockRate, channels, parameters, rtcpFe
       clockrate: clockRate,
       channels: channels > 1 ? channels : void 0
     },
-    Object.entries(parameters).map(([name2, value]) => (0, import_chunk_NBNIUYZZ.export_xml)("parameter", { name: name2, value })),
+    Object.entries(parameters).map(([name2, value]) => (0, import_chunk_LDSE47Y2.export_xml)("parameter", { name: name2, value })),
     rtcpFeedback.map(
-      ({ type, parameter }) => (0, import_chunk_NBNIUYZZ.export_xml)("rtcp-fb", { xmlns: import_chunk_5ZNTCJZH.RTP_FEEDBACK, type, subtype: parameter || void 0 })
+      ({ type, parameter }) => (0, import_chunk_LDSE47Y2.export_xml)("rtcp-fb", { xmlns: import_chunk_NN3KIIYZ.RTP_FEEDBACK, type, subtype: parameter || void 0 })
     )
   );
 }
-var writeTransport = ({ ufrag, pwd }, children) => (0, import_chunk_NBNIUYZZ.export_xml)("transport", { xmlns: import_chunk_5ZNTCJZH.ICE, ufrag, pwd }, children);
+var writeTransport = ({ ufrag, pwd }, children) => (0, import_chunk_LDSE47Y2.export_xml)("transport", { xmlns: import_chunk_NN3KIIYZ.ICE, ufrag, pwd }, children);
 function writeCandidate2(line, generation) {
   const {
     foundation,
@@ -1167,11 +1167,11 @@ function writeCandidate2(line, generation) {
     relatedPort
   } = parseCandidate(line);
   if (protocol !== "udp" || component !== "rtp") return void 0;
-  return (0, import_chunk_NBNIUYZZ.export_xml)("candidate", {
+  return (0, import_chunk_LDSE47Y2.export_xml)("candidate", {
     component: 1,
     foundation,
     generation,
-    id: (0, import_chunk_NBNIUYZZ.randomId)(),
+    id: (0, import_chunk_LDSE47Y2.randomId)(),
     ip: address,
     network: 0,
     port,
@@ -1313,8 +1313,8 @@ async function findRelays(connection) {
     const result = await Promise.race([
       connection.request(
         "get",
-        (0, import_chunk_NBNIUYZZ.export_xml)("services", { xmlns: SERVICES }),
-        (0, import_chunk_NBNIUYZZ.domainOf)(connection.account)
+        (0, import_chunk_LDSE47Y2.export_xml)("services", { xmlns: SERVICES }),
+        (0, import_chunk_LDSE47Y2.domainOf)(connection.account)
       ),
       connection.next(() => false, TIMEOUT_MS)
     ]);
@@ -1478,7 +1478,7 @@ var Transport = class {
     const restart = { isAcknowledged: false };
     this.restart = restart;
     const [{ name, transport }] = negotiation.local;
-    const content = (0, import_chunk_NBNIUYZZ.export_xml)("content", { creator: "initiator", name }, writeTransport(transport));
+    const content = (0, import_chunk_LDSE47Y2.export_xml)("content", { creator: "initiator", name }, writeTransport(transport));
     requests.send(
       () => this.restart === restart ? requests.compose("transport-info", content) : void 0,
       (refusal) => {
@@ -1530,7 +1530,7 @@ var Transport = class {
       const transport = own();
       if (!transport || transport.ufrag !== ufrag || this.#isBundledAway(name))
         return void 0;
-      const content = (0, import_chunk_NBNIUYZZ.export_xml)(
+      const content = (0, import_chunk_LDSE47Y2.export_xml)(
         "content",
         { creator: creatorOf(name), name },
         writeTransport(transport, [element])
@@ -1551,7 +1551,7 @@ var JingleSession = class {
   #negotiation;
   #requests;
   #transport;
-  #serial = (0, import_chunk_5ZNTCJZH.serial)();
+  #serial = (0, import_chunk_NN3KIIYZ.serial)();
   #waiting = 0;
   #rejections = 0;
   #isClosed = false;
@@ -1599,7 +1599,7 @@ var JingleSession = class {
     const audio = received.find(({ media }) => media === "audio");
     const video = received.filter(({ media, name }) => media === "video" && !this.#muted.other.has(name)).at(-1);
     return {
-      address: (0, import_chunk_NBNIUYZZ.bare)(this.device),
+      address: (0, import_chunk_LDSE47Y2.bare)(this.device),
       audio: this.#transceiver(audio)?.receiver.track,
       video: this.#transceiver(video)?.receiver.track,
       isMuted: this.#muted.other.has(audio?.name)
@@ -1615,7 +1615,7 @@ var JingleSession = class {
     if (jingle.attrs.action === "session-terminate") {
       reply();
       return this.#setup.report({
-        type: ORDINARY_ENDS.includes((0, import_chunk_NBNIUYZZ.reasonIn)(jingle)) ? "terminated" : "failed"
+        type: ORDINARY_ENDS.includes((0, import_chunk_LDSE47Y2.reasonIn)(jingle)) ? "terminated" : "failed"
       });
     }
     if (this.#waiting >= WAITING_MAX) return reply("resource-constraint");
@@ -1630,8 +1630,8 @@ var JingleSession = class {
   }
   /** The request that tells the other side of the end. @param {string} reason */
   termination(reason) {
-    const jingle = this.#requests.compose("session-terminate", (0, import_chunk_NBNIUYZZ.export_xml)("reason", {}, (0, import_chunk_NBNIUYZZ.export_xml)(reason)));
-    return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "set", to: this.device, id: (0, import_chunk_NBNIUYZZ.randomId)() }, jingle);
+    const jingle = this.#requests.compose("session-terminate", (0, import_chunk_LDSE47Y2.export_xml)("reason", {}, (0, import_chunk_LDSE47Y2.export_xml)(reason)));
+    return (0, import_chunk_LDSE47Y2.export_xml)("iq", { type: "set", to: this.device, id: (0, import_chunk_LDSE47Y2.randomId)() }, jingle);
   }
   close() {
     this.#isClosed = true;
@@ -1664,7 +1664,7 @@ var JingleSession = class {
   async #handle(jingle, acknowledge) {
     const { action = "" } = jingle.attrs;
     if (!ACTIONS.test(action)) return "bad-request";
-    const contents = jingle.getChildren("content", import_chunk_5ZNTCJZH.JINGLE);
+    const contents = jingle.getChildren("content", import_chunk_NN3KIIYZ.JINGLE);
     const isEstablished = this.#negotiation.remote.length > 0;
     const expected = this.#setup.role === "initiator" ? "session-accept" : "session-initiate";
     if (action === "transport-info") return this.#transport.receive(contents);
@@ -1733,9 +1733,9 @@ var JingleSession = class {
   /** @param {Element[]} elements */
   #rejectAddition(elements) {
     const contents = elements.map(
-      ({ attrs: { creator, name } }) => (0, import_chunk_NBNIUYZZ.export_xml)("content", { creator, name })
+      ({ attrs: { creator, name } }) => (0, import_chunk_LDSE47Y2.export_xml)("content", { creator, name })
     );
-    const reason = (0, import_chunk_NBNIUYZZ.export_xml)("reason", {}, (0, import_chunk_NBNIUYZZ.export_xml)("unsupported-applications"));
+    const reason = (0, import_chunk_LDSE47Y2.export_xml)("reason", {}, (0, import_chunk_LDSE47Y2.export_xml)("unsupported-applications"));
     this.#requests.send(() => this.#requests.compose("content-reject", [contents, reason]));
   }
   /** @param {string} action @param {Element} element */
@@ -1848,7 +1848,7 @@ var JingleSession = class {
     const isSilent = isMuted || !track;
     if (isSilent === this.#muted.own.has(name)) return;
     this.#muted.own[isSilent ? "add" : "delete"](name);
-    const notice = (0, import_chunk_NBNIUYZZ.export_xml)(isSilent ? "mute" : "unmute", {
+    const notice = (0, import_chunk_LDSE47Y2.export_xml)(isSilent ? "mute" : "unmute", {
       xmlns: INFO,
       creator: this.#creatorOf(name),
       name
@@ -1861,7 +1861,7 @@ var JingleSession = class {
   /** Dino adds video in one direction only. @param {Content} content */
   async #joinVideo(content) {
     content.senders = "both";
-    const change = (0, import_chunk_NBNIUYZZ.export_xml)("content", {
+    const change = (0, import_chunk_LDSE47Y2.export_xml)("content", {
       creator: this.#creatorOf(content.name),
       name: content.name,
       senders: "both"
@@ -1930,7 +1930,7 @@ var message = (send, { id, peer, device }, more) => ({ send, id, to: device ?? p
 var missed = ({ id, peer, isVideo }) => ({ do: "report-missed", call: { id, peer, isVideo } });
 var incoming = ({ id, from, isVideo }) => ({
   id,
-  peer: (0, import_chunk_NBNIUYZZ.bare)(from),
+  peer: (0, import_chunk_LDSE47Y2.bare)(from),
   device: from,
   isIncoming: true,
   isVideo,
@@ -2100,18 +2100,18 @@ function inSession(call, event) {
       return finish(call, event.lacksRelay ? "no-relay" : "failed", "failed-transport");
   }
 }
-var TIMEOUTS_MS = { calling: import_chunk_EU2TAQKI.RING_MS, connecting: 3e4, reconnecting: 45e3 };
+var TIMEOUTS_MS = { calling: import_chunk_IQNVZRS3.RING_MS, connecting: 3e4, reconnecting: 45e3 };
 var RECONNECT_MS = 2e3;
 function calls(options = {}) {
   return new Calls(options);
 }
 var Calls = class {
-  current = new import_chunk_NBNIUYZZ.Value(
+  current = new import_chunk_LDSE47Y2.Value(
     /** @type {api.Call | undefined} */
     void 0
   );
   /** @type {Signal<Pick<api.Call, 'id' | 'peer' | 'isVideo'>>} */
-  #missed = new import_chunk_NBNIUYZZ.Signal();
+  #missed = new import_chunk_LDSE47Y2.Signal();
   onMissed = this.#missed.on;
   #platform;
   #devices;
@@ -2168,7 +2168,7 @@ var Calls = class {
       propose: (proposal) => this.#propose(proposal)
     });
     this.#attached = { ...parts, tools, callers, inbox, messages: new Messages(session) };
-    session.handlers.set(import_chunk_5ZNTCJZH.JINGLE, (request, connection) => this.#answer(request, connection));
+    session.handlers.set(import_chunk_NN3KIIYZ.JINGLE, (request, connection) => this.#answer(request, connection));
     session.savers.push(async () => this.#apply({ type: "leave" }));
     contacts.blocked.subscribe(() => {
       const call = this.#ongoing;
@@ -2183,16 +2183,16 @@ var Calls = class {
   }
   /** @type {api.Calls['start']} */
   start = async (address, { video = false } = {}) => {
-    if (!this.isSupported) throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "This platform has no WebRTC.");
+    if (!this.isSupported) throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "This platform has no WebRTC.");
     await this.#attaching;
     const { session, groups, tools, callers } = this.#parts;
-    const peer = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(address));
+    const peer = (0, import_chunk_LDSE47Y2.bare)((0, import_chunk_LDSE47Y2.normalise)(address));
     if (peer === session.account || groups.find(peer))
       throw new tools.ChatError("invalid", "Only another person can be called.");
     await session.connected();
     if (this.#ongoing) throw new tools.ChatError("busy", "Another call has not ended.");
     this.#wantsCamera = video;
-    const id = (0, import_chunk_NBNIUYZZ.randomId)();
+    const id = (0, import_chunk_LDSE47Y2.randomId)();
     this.#apply({ type: "start", id, peer, isVideo: video });
     callers.ringsAt(peer).then((rings) => {
       if (rings || this.#call?.id !== id) return;
@@ -2240,7 +2240,7 @@ var Calls = class {
   /** @param {Arrived} proposal */
   #propose(proposal) {
     const { id, from, isVideo } = proposal;
-    if ((this.#ongoing?.peer ?? (0, import_chunk_NBNIUYZZ.bare)(from)) === (0, import_chunk_NBNIUYZZ.bare)(from)) this.#proposal = proposal;
+    if ((this.#ongoing?.peer ?? (0, import_chunk_LDSE47Y2.bare)(from)) === (0, import_chunk_LDSE47Y2.bare)(from)) this.#proposal = proposal;
     this.#apply({ type: "propose", id, from, isVideo });
   }
   /** @param {Event} event */
@@ -2328,7 +2328,7 @@ var Calls = class {
     if (contacts.seesPresence(peer)) return;
     this.#sharesPresence = true;
     messages.connection?.send(
-      (0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_EU2TAQKI.capabilities)(session.features))
+      (0, import_chunk_LDSE47Y2.export_xml)("presence", { to: peer, type }, !type && (0, import_chunk_IQNVZRS3.capabilities)(session.features))
     );
   }
   async #openDevices() {

@@ -18,28 +18,28 @@ var __copyProps = (to, from, except, desc) => {
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
 var index_exports = {};
 __export(index_exports, {
-  ChatError: () => import_chunk_5ZNTCJZH.ChatError,
-  createChat: () => import_chunk_F6EC7EHZ.createChat,
+  ChatError: () => import_chunk_NN3KIIYZ.ChatError,
+  createChat: () => import_chunk_P5DEFA5A.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_F6EC7EHZ.memoryStore,
+  memoryStore: () => import_chunk_P5DEFA5A.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_F6EC7EHZ = require("./chunk-F6EC7EHZ.js");
-var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+var import_chunk_P5DEFA5A = require("./chunk-P5DEFA5A.js");
+var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
+var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var INVISIBLE = String.raw`\xad\u061c\u180e\u200b-\u200f\u202a-\u202e\u2060-\u206f`;
 var STOP = String.raw`[\s<>"“”„«»‹›${INVISIBLE}\u3000-\u303f\uff00-\uff20]`;
 var UNBROKEN = `(?:(?!${STOP}).)`;
-var REST = `(?:[/=#_:+-](?=${import_chunk_NBNIUYZZ.UNSPACED.source})${UNBROKEN}+|(?!${import_chunk_NBNIUYZZ.UNSPACED.source})${UNBROKEN})`;
+var REST = `(?:[/=#_:+-](?=${import_chunk_LDSE47Y2.UNSPACED.source})${UNBROKEN}+|(?!${import_chunk_LDSE47Y2.UNSPACED.source})${UNBROKEN})`;
 var LETTER = String.raw`[\w\xc0-\xd6\xd8-\xf6\xf8-\u024f\u1e00-\u1eff-]`;
 var DOMAIN = String.raw`(?:${LETTER}{1,63}\.){1,6}([a-z]{2,24})(?!${LETTER}|://)`;
 var CANDIDATE = new RegExp(
   [
-    String.raw`(https?:(?=//)|xmpp:|mailto:)(?:(?://www\.)?${import_chunk_NBNIUYZZ.UNSPACED.source}${UNBROKEN}*|${REST}+)`,
+    String.raw`(https?:(?=//)|xmpp:|mailto:)(?:(?://www\.)?${import_chunk_LDSE47Y2.UNSPACED.source}${UNBROKEN}*|${REST}+)`,
     String.raw`geo:(-?[\d.]+),(-?[\d.]+)${REST}*`,
     String.raw`((?:${LETTER}|[.+]){1,64}@)?${DOMAIN}(?::\d+)?((?=/)${REST}+)?`,
     // This skips the rest of a word, in which no link can begin.
@@ -82,17 +82,17 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_F6EC7EHZ.Connection((0, import_chunk_F6EC7EHZ.checkOptions)(options));
-  const host = (0, import_chunk_NBNIUYZZ.domainOf)(connection.account);
-  const query = (type, content) => connection.request(type, (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.REGISTER }, content), host);
+  const connection = new import_chunk_P5DEFA5A.Connection((0, import_chunk_P5DEFA5A.checkOptions)(options));
+  const host = (0, import_chunk_LDSE47Y2.domainOf)(connection.account);
+  const query = (type, content) => connection.request(type, (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.REGISTER }, content), host);
   try {
     await connection.next((element) => element.is("features"));
     const answer = await answerCaptcha(connection, await query("get"), options.solveCaptcha);
     await query(
       "set",
-      (0, import_chunk_NBNIUYZZ.form)({
-        FORM_TYPE: import_chunk_5ZNTCJZH.REGISTER,
-        username: (0, import_chunk_NBNIUYZZ.userOf)(connection.account),
+      (0, import_chunk_LDSE47Y2.form)({
+        FORM_TYPE: import_chunk_NN3KIIYZ.REGISTER,
+        username: (0, import_chunk_LDSE47Y2.userOf)(connection.account),
         password: options.password,
         ...answer
       })
@@ -102,19 +102,19 @@ async function register(options) {
   }
 }
 async function answerCaptcha(connection, offer, solve) {
-  const challenge = (0, import_chunk_NBNIUYZZ.fieldOf)(offer, "challenge");
+  const challenge = (0, import_chunk_LDSE47Y2.fieldOf)(offer, "challenge");
   if (!challenge) return {};
   if (!solve)
-    throw new import_chunk_5ZNTCJZH.ChatError(
+    throw new import_chunk_NN3KIIYZ.ChatError(
       "unsupported",
       "The host requires a CAPTCHA. Pass the option solveCaptcha."
     );
   const ping = () => {
-    connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING }), (0, import_chunk_NBNIUYZZ.domainOf)(connection.account)).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("ping", { xmlns: import_chunk_NN3KIIYZ.PING }), (0, import_chunk_LDSE47Y2.domainOf)(connection.account)).catch(import_chunk_NN3KIIYZ.logUnexpected);
     connection.after(PING_MS, ping);
   };
   ping();
-  const picture = new Blob([(0, import_chunk_NBNIUYZZ.fromBase64)(offer?.getChildText("data") ?? "")], {
+  const picture = new Blob([(0, import_chunk_LDSE47Y2.fromBase64)(offer?.getChildText("data") ?? "")], {
     type: "image/png"
   });
   return { challenge, ocr: await solve(picture) };
@@ -140,7 +140,7 @@ function indexedDbStore(name = "eider-client") {
     lock: (key, work) => navigator.locks.request(`${name} ${key}`, work),
     async share(account, onChange) {
       if (!globalThis.indexedDB || !globalThis.navigator?.locks) {
-        throw new import_chunk_5ZNTCJZH.ChatError(
+        throw new import_chunk_NN3KIIYZ.ChatError(
           "unsupported",
           "indexedDbStore needs a browser, and a page from HTTPS or localhost."
         );

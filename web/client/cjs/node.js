@@ -21,11 +21,11 @@ __export(node_exports, {
   fileStore: () => fileStore
 });
 module.exports = __toCommonJS(node_exports);
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var import_promises = require("node:fs/promises");
 var import_node_os = require("node:os");
 function fileStore(directory) {
-  const inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  const inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   const pathOf = (key) => `${directory}/${encodeURIComponent(key)}`;
   const get = (key) => (0, import_promises.readFile)(pathOf(key)).catch(
     (error) => error.code === "ENOENT" ? void 0 : Promise.reject(error)

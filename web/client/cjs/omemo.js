@@ -21,13 +21,13 @@ __export(omemo_exports, {
   omemo: () => omemo
 });
 module.exports = __toCommonJS(omemo_exports);
-var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
-var toBase64 = (bytes) => btoa((0, import_chunk_NBNIUYZZ.binary)(bytes));
+var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
+var toBase64 = (bytes) => btoa((0, import_chunk_LDSE47Y2.binary)(bytes));
 function fromBase64(text) {
   try {
-    return (0, import_chunk_NBNIUYZZ.fromBinary)(atob(text ?? ""));
+    return (0, import_chunk_LDSE47Y2.fromBinary)(atob(text ?? ""));
   } catch {
     return new Uint8Array();
   }
@@ -61,27 +61,27 @@ function readEnvelope(element, recipient) {
     payload: payload && fromBase64(payload.text()),
     keys: keys.slice(0, OWN_KEYS_MAX).map((key) => ({
       device: Number(recipient),
-      isExchange: (0, import_chunk_NBNIUYZZ.isTrue)(key.attrs.prekey),
+      isExchange: (0, import_chunk_LDSE47Y2.isTrue)(key.attrs.prekey),
       bytes: fromBase64(key.text())
     }))
   };
 }
 function writeEnvelope({ device, iv, payload, keys }) {
   const written = keys.map(
-    (key) => (0, import_chunk_NBNIUYZZ.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
+    (key) => (0, import_chunk_LDSE47Y2.export_xml)("key", { rid: key.device, prekey: key.isExchange || void 0 }, toBase64(key.bytes))
   );
-  const header = (0, import_chunk_NBNIUYZZ.export_xml)("header", { sid: device }, written, (0, import_chunk_NBNIUYZZ.export_xml)("iv", {}, toBase64(iv)));
-  return (0, import_chunk_NBNIUYZZ.export_xml)(
+  const header = (0, import_chunk_LDSE47Y2.export_xml)("header", { sid: device }, written, (0, import_chunk_LDSE47Y2.export_xml)("iv", {}, toBase64(iv)));
+  return (0, import_chunk_LDSE47Y2.export_xml)(
     "encrypted",
     { xmlns: OMEMO },
     header,
-    payload && (0, import_chunk_NBNIUYZZ.export_xml)("payload", {}, toBase64(payload))
+    payload && (0, import_chunk_LDSE47Y2.export_xml)("payload", {}, toBase64(payload))
   );
 }
 function nameOf(conversation, sender, { device, iv, payload, keys }) {
-  const context = (0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
+  const context = (0, import_chunk_LDSE47Y2.utf8)(JSON.stringify([conversation, sender, device, toBase64(iv)]));
   return toBase64(
-    (0, import_chunk_DITDNYCI.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
+    (0, import_chunk_HCSFINFJ.sha256)(concat(context, ...payload ? [payload] : keys.map(({ bytes }) => bytes))).subarray(
       0,
       18
     )
@@ -96,7 +96,7 @@ var emptyContent = () => ({ key: randomBytes(KEY_BYTES), iv: randomBytes(IV_BYTE
 async function encryptText(text) {
   const key = randomBytes(KEY_BYTES);
   const iv = randomBytes(IV_BYTES);
-  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_NBNIUYZZ.utf8)(text));
+  const encrypted = await gcm("encrypt", key, iv, (0, import_chunk_LDSE47Y2.utf8)(text));
   return {
     key: concat(key, encrypted.subarray(-TAG_BYTES)),
     iv,
@@ -109,13 +109,13 @@ function decryptText(key, { iv, payload = new Uint8Array() }) {
     key.slice(0, KEY_BYTES),
     iv,
     concat(payload, key.subarray(KEY_BYTES))
-  ).then(import_chunk_NBNIUYZZ.fromUtf8, () => void 0);
+  ).then(import_chunk_LDSE47Y2.fromUtf8, () => void 0);
 }
 var KEY_BYTES2 = 32;
 var DETAILS_BYTES = 256;
 var DETAILS = (
   /** @type {const} */
-  ["name", ...import_chunk_NBNIUYZZ.NUMBERS]
+  ["name", ...import_chunk_LDSE47Y2.NUMBERS]
 );
 var BYTES_MAX = 2e8;
 var LINK = /^aesgcm:\/\/[^\s#]+#([\da-f]{24}|[\da-f]{32})([\da-f]{64})$/i;
@@ -142,7 +142,7 @@ var TYPES = new Map([
 ]);
 var extensionOf = (name) => /\.([a-z\d]{1,8})$/i.exec(name)?.[1].toLowerCase();
 function describe(link) {
-  const file = (0, import_chunk_NBNIUYZZ.fileOf)(void 0, link);
+  const file = (0, import_chunk_LDSE47Y2.fileOf)(void 0, link);
   const type = TYPES.get(extensionOf(file.name) ?? "");
   return { ...file, ...type && { type } };
 }
@@ -155,21 +155,21 @@ function splitLink(body) {
 async function writeDetails(link, file) {
   const key = LINK.exec(link)?.[2];
   if (!key) return void 0;
-  const json = (0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify(file, [...DETAILS]));
-  const padded = concat(json, (0, import_chunk_NBNIUYZZ.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
+  const json = (0, import_chunk_LDSE47Y2.utf8)(JSON.stringify(file, [...DETAILS]));
+  const padded = concat(json, (0, import_chunk_LDSE47Y2.utf8)(" ".repeat(DETAILS_BYTES - json.length % DETAILS_BYTES)));
   const iv = randomBytes(IV_BYTES);
   const encrypted = await gcm("encrypt", fromHex(key), iv, padded);
-  return (0, import_chunk_NBNIUYZZ.export_xml)("file-details", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
+  return (0, import_chunk_LDSE47Y2.export_xml)("file-details", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }, toBase64(concat(iv, encrypted)));
 }
 async function withDetails(file, stanza) {
-  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_5ZNTCJZH.EIDER_CLIENT));
+  const bytes = fromBase64(stanza.getChildText("file-details", import_chunk_NN3KIIYZ.EIDER_CLIENT));
   if (bytes.length === 0) return file;
   try {
     const key = fromHex(LINK.exec(file.url ?? "")?.[2] ?? "");
     const json = await gcm("decrypt", key, bytes.slice(0, IV_BYTES), bytes.slice(IV_BYTES));
-    const details = JSON.parse((0, import_chunk_NBNIUYZZ.fromUtf8)(json));
-    const fields = DETAILS.map((name) => (0, import_chunk_NBNIUYZZ.export_xml)(name, {}, `${details[name] ?? ""}`));
-    return { ...file, ...(0, import_chunk_NBNIUYZZ.fileOf)((0, import_chunk_NBNIUYZZ.export_xml)("file", {}, fields), file.url) };
+    const details = JSON.parse((0, import_chunk_LDSE47Y2.fromUtf8)(json));
+    const fields = DETAILS.map((name) => (0, import_chunk_LDSE47Y2.export_xml)(name, {}, `${details[name] ?? ""}`));
+    return { ...file, ...(0, import_chunk_LDSE47Y2.fileOf)((0, import_chunk_LDSE47Y2.export_xml)("file", {}, fields), file.url) };
   } catch {
     return file;
   }
@@ -189,7 +189,7 @@ function decryptFile(link, encrypted) {
 }
 async function download(link, { rewrite, signal, onProgress }) {
   if (!LINK.test(link)) throw new Error("It is not the link of an encrypted file.");
-  const url = (0, import_chunk_NBNIUYZZ.webUrlOf)(link);
+  const url = (0, import_chunk_LDSE47Y2.webUrlOf)(link);
   const response = await fetch(rewrite?.(url) ?? url, {
     credentials: "omit",
     referrerPolicy: "no-referrer",
@@ -446,7 +446,7 @@ var DOWNLOAD_ATTEMPTS = 5;
 var UPLOAD_LIFETIME_MS = 30 * 864e5;
 var isShortBase64 = (text) => typeof text === "string" && BASE64.test(text);
 var isWellFormed = ([name, found]) => [name, found?.key, found?.identity ?? name].every(isShortBase64);
-var writeHistory = (account, { keys, decisions }) => (0, import_chunk_NBNIUYZZ.utf8)(
+var writeHistory = (account, { keys, decisions }) => (0, import_chunk_LDSE47Y2.utf8)(
   JSON.stringify({
     format: FORMAT,
     account,
@@ -470,11 +470,11 @@ function readHistory(text, account) {
   }
 }
 var History = class {
-  incoming = new import_chunk_NBNIUYZZ.Value(
+  incoming = new import_chunk_LDSE47Y2.Value(
     /** @type {HistoryTransfer | undefined} */
     void 0
   );
-  waiting = new import_chunk_NBNIUYZZ.Value(
+  waiting = new import_chunk_LDSE47Y2.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
@@ -521,7 +521,7 @@ var History = class {
   /** Returns the number of keys that were new. @param {Blob} file */
   async import(file) {
     const { vault, session, tools } = this.#base;
-    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_NBNIUYZZ.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
+    const text = file.size <= FILE_BYTES_MAX ? (0, import_chunk_LDSE47Y2.fromUtf8)(new Uint8Array(await file.arrayBuffer())) : "";
     const content = readHistory(text, session.account);
     if (!content)
       throw new tools.ChatError(
@@ -554,7 +554,7 @@ var History = class {
     const expiresAt = session.clock.now() + UPLOAD_LIFETIME_MS;
     const link = file.link(await tools.putFile(session, connection, { ...file, expiresAt }));
     const { key, iv, payload } = await encryptText(link);
-    const element = (0, import_chunk_NBNIUYZZ.export_xml)("history", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }, toBase64(payload));
+    const element = (0, import_chunk_LDSE47Y2.export_xml)("history", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }, toBase64(payload));
     if (await emptyMessages.send(connection, session.account, {
       isDue,
       content: { key, iv, element }
@@ -570,7 +570,7 @@ var History = class {
    */
   async receive(stanza, { name, key, iv, from }) {
     const { transfers } = this.#base.vault;
-    const payload = fromBase64(stanza.getChildText("history", import_chunk_5ZNTCJZH.EIDER_CLIENT));
+    const payload = fromBase64(stanza.getChildText("history", import_chunk_NN3KIIYZ.EIDER_CLIENT));
     const link = payload.length > 0 && await decryptText(key, { iv, payload });
     if (!link) return;
     await transfers.update(
@@ -655,8 +655,8 @@ var SETTINGS = {
   "pubsub#send_last_published_item": "never"
 };
 var nodeOf = (slot) => `${BACKUP}:${slot}`;
-var claimOf = (role, { slot, serial: serial2 }) => (0, import_chunk_NBNIUYZZ.utf8)(`${role} ${nodeOf(slot)} ${serial2}`);
-var settings = (type) => (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.PUBSUB}#${type}`, ...SETTINGS });
+var claimOf = (role, { slot, serial: serial2 }) => (0, import_chunk_LDSE47Y2.utf8)(`${role} ${nodeOf(slot)} ${serial2}`);
+var settings = (type) => (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: `${import_chunk_NN3KIIYZ.PUBSUB}#${type}`, ...SETTINGS });
 function ignoreMissing(error) {
   if (error?.code !== "item-not-found") throw error;
 }
@@ -664,11 +664,11 @@ var randomCode = () => toHex(randomBytes(CODE_BYTES)).toUpperCase().replace(/.{4
 function keyOf(code, account) {
   const digits = code.normalize("NFKC").toLowerCase().replace(/[\s\p{Pd}]/gu, "").replace(/o/g, "0").replace(/[il]/g, "1");
   if (!/^[\da-f]+$/.test(digits) || digits.length !== 2 * CODE_BYTES) return void 0;
-  return toBase64((0, import_chunk_DITDNYCI.hkdf)(import_chunk_DITDNYCI.sha256, fromHex(digits), (0, import_chunk_NBNIUYZZ.utf8)(account), (0, import_chunk_NBNIUYZZ.utf8)(BACKUP), KEY_BYTES3));
+  return toBase64((0, import_chunk_HCSFINFJ.hkdf)(import_chunk_HCSFINFJ.sha256, fromHex(digits), (0, import_chunk_LDSE47Y2.utf8)(account), (0, import_chunk_LDSE47Y2.utf8)(BACKUP), KEY_BYTES3));
 }
 async function readHeads(connection) {
   const reads = SLOTS.map(async (slot) => {
-    const request = (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: HEAD })));
+    const request = (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: nodeOf(slot) }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id: HEAD })));
     const result = await connection.request("get", request).catch(ignoreMissing);
     const element = result?.getChild("items")?.getChild("item")?.getChild("batch", BACKUP);
     return element ? [{ slot, serial: Number(element.attrs.serial) || 0, element }] : [];
@@ -676,7 +676,7 @@ async function readHeads(connection) {
   return (await Promise.all(reads)).flat().sort((one, other) => other.serial - one.serial);
 }
 async function deleteSlot(connection, slot) {
-  await connection.request("set", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
+  await connection.request("set", (0, import_chunk_LDSE47Y2.asOwner)((0, import_chunk_LDSE47Y2.export_xml)("delete", { node: nodeOf(slot) }))).catch(ignoreMissing);
 }
 async function findBackup(connection, tools, heads, key) {
   if (!key) return { serial: 0 };
@@ -720,9 +720,9 @@ var BackupNode = class {
   /** Another server may ignore the settings, and drop the oldest items without a word. */
   async create() {
     const node = this.#node;
-    const configuration = (0, import_chunk_NBNIUYZZ.export_xml)("configure", {}, settings("node_config"));
-    await this.#connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("create", { node }), configuration));
-    const result = await this.#connection.request("get", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("configure", { node })));
+    const configuration = (0, import_chunk_LDSE47Y2.export_xml)("configure", {}, settings("node_config"));
+    await this.#connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("create", { node }), configuration));
+    const result = await this.#connection.request("get", (0, import_chunk_LDSE47Y2.asOwner)((0, import_chunk_LDSE47Y2.export_xml)("configure", { node })));
     const fields = result?.getChild("configure")?.getChild("x")?.getChildren("field");
     const whenFull = fields?.find(({ attrs }) => attrs.var === "pubsub#publish_node_full");
     if (whenFull?.getChildText("value") !== "reject")
@@ -763,8 +763,8 @@ var BackupNode = class {
   }
   /** @param {string[]} ids */
   async remove(ids) {
-    const items = ids.map((id) => (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }));
-    await this.#connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
+    const items = ids.map((id) => (0, import_chunk_LDSE47Y2.export_xml)("item", { id }));
+    await this.#connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("retract", { node: this.#node }, items))).catch(ignoreMissing);
   }
   /**
    * The batches after this one, or all, oldest first. Nothing if the server no longer has the place.
@@ -774,8 +774,8 @@ var BackupNode = class {
   async read(after) {
     const batches = [];
     for (let bytes = 0; bytes <= FILE_BYTES_MAX; ) {
-      const set = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, after && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after));
-      const page = await this.#connection.request("get", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
+      const set = (0, import_chunk_LDSE47Y2.export_xml)("set", { xmlns: import_chunk_NN3KIIYZ.RSM }, after && (0, import_chunk_LDSE47Y2.export_xml)("after", {}, after));
+      const page = await this.#connection.request("get", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: this.#node }), set)).catch(ignoreMissing);
       if (!page) return void 0;
       const items = page.getChild("items")?.getChildren("item") ?? [];
       for (const item of items) {
@@ -786,7 +786,7 @@ var BackupNode = class {
         const content = await this.#decrypt(item.getChild("batch", BACKUP)?.text());
         batches.push({ id, isLoose: id.startsWith(LOOSE), content });
       }
-      const place = page.getChild("set", import_chunk_5ZNTCJZH.RSM);
+      const place = page.getChild("set", import_chunk_NN3KIIYZ.RSM);
       const end = Number(place?.getChild("first")?.attrs.index) + items.length;
       if (items.length === 0 || end >= Number(place?.getChildText("count"))) return batches;
     }
@@ -808,7 +808,7 @@ var BackupNode = class {
       bytes.slice(IV_BYTES),
       claim
     ).then(
-      (json) => readHistory((0, import_chunk_NBNIUYZZ.fromUtf8)(json), this.#connection.account),
+      (json) => readHistory((0, import_chunk_LDSE47Y2.fromUtf8)(json), this.#connection.account),
       () => void 0
     );
   }
@@ -816,10 +816,10 @@ var BackupNode = class {
   async #publish(id, text, attributes = {}) {
     const connection = this.#connection;
     const node = this.#node;
-    const batch = (0, import_chunk_NBNIUYZZ.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
-    const request = (0, import_chunk_DITDNYCI.pubsub)(
-      (0, import_chunk_NBNIUYZZ.export_xml)("publish", { node }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, batch)),
-      (0, import_chunk_NBNIUYZZ.export_xml)("publish-options", {}, settings("publish-options"))
+    const batch = (0, import_chunk_LDSE47Y2.export_xml)("batch", { xmlns: BACKUP, ...attributes }, text);
+    const request = (0, import_chunk_LDSE47Y2.pubsub)(
+      (0, import_chunk_LDSE47Y2.export_xml)("publish", { node }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, batch)),
+      (0, import_chunk_LDSE47Y2.export_xml)("publish-options", {}, settings("publish-options"))
     );
     const isStored = () => connection.request("set", request).then(
       () => true,
@@ -828,14 +828,14 @@ var BackupNode = class {
     if (await isStored()) return;
     await connection.request(
       "set",
-      (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("configure", { node }, settings("node_config")))
+      (0, import_chunk_LDSE47Y2.asOwner)((0, import_chunk_LDSE47Y2.export_xml)("configure", { node }, settings("node_config")))
     );
     if (!await isStored())
       throw new this.#tools.ChatError("backup-full", "The backup is full.");
   }
 };
 var PRECEDENCE = ["verified", "trusted", "distrusted"];
-var digestOf = (decision) => toBase64((0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify(decision))).subarray(0, 12));
+var digestOf = (decision) => toBase64((0, import_chunk_HCSFINFJ.sha256)((0, import_chunk_LDSE47Y2.utf8)(JSON.stringify(decision))).subarray(0, 12));
 function decisionsOf(address, person) {
   const verification = verificationOf(person);
   const choices = person.devices.flatMap((device) => {
@@ -1103,14 +1103,14 @@ var BackupSync = class {
 var DELAY_MS = 1e3;
 var INTERVAL_MS = 15e3;
 var Backup = class {
-  state = new import_chunk_NBNIUYZZ.Value(
+  state = new import_chunk_LDSE47Y2.Value(
     /** @type {BackupState | undefined} */
     void 0
   );
   #base;
   #history;
   #own;
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   #hasAsked = false;
   #savedAt = -Infinity;
   /**
@@ -1292,7 +1292,7 @@ var Backup = class {
     const { vault } = this.#base;
     const serial2 = Math.max(next.serial ?? 0, await this.#highestSerial());
     const backup = next.state === "none" && serial2 === 0 ? null : { ...next, serial: serial2 };
-    if (!(0, import_chunk_NBNIUYZZ.isEqual)(backup, await vault.backup.load()))
+    if (!(0, import_chunk_LDSE47Y2.isEqual)(backup, await vault.backup.load()))
       await vault.locked(() => vault.backup.update(() => backup));
     this.#hasAsked = true;
     this.#publish();
@@ -1308,16 +1308,15 @@ var Backup = class {
     return this.#inTurn(() => session.storage.lock("omemo-backup", work));
   }
 };
-var MARKS = "urn:eider:omemo-conversations:0";
-var sinceOf = (item) => Number(item?.getChild("encrypted", MARKS)?.attrs.since) || void 0;
-var readMark = async (connection, address) => sinceOf(await (0, import_chunk_DITDNYCI.readPrivate)(connection, MARKS, address));
-var writeMark = (connection, id, since) => (0, import_chunk_DITDNYCI.publishPrivate)(
+var sinceOf = (item) => Number(item?.getChild("encrypted", import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS)?.attrs.since) || void 0;
+var readMark = async (connection, address) => sinceOf(await (0, import_chunk_LDSE47Y2.readPrivate)(connection, import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS, address));
+var writeMark = (connection, id, since) => (0, import_chunk_LDSE47Y2.publishPrivate)(
   connection,
-  MARKS,
-  (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.export_xml)("encrypted", { xmlns: MARKS, since }))
+  import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS,
+  (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, (0, import_chunk_LDSE47Y2.export_xml)("encrypted", { xmlns: import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS, since }))
 );
-var deleteMark = (connection, id) => connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: MARKS }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))));
-var marksOf = (stanza) => ((0, import_chunk_DITDNYCI.eventOf)(stanza, MARKS)?.getChildren("item") ?? []).map((item) => ({
+var deleteMark = (connection, id) => connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("retract", { node: import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }))));
+var marksOf = (stanza) => ((0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS)?.getChildren("item") ?? []).map((item) => ({
   address: item.attrs.id ?? "",
   since: sinceOf(item)
 }));
@@ -1372,7 +1371,7 @@ var Conversations = class {
       return this.isEncrypted(address);
     const group = groups.find(address);
     await group?.ready(connection);
-    if ((0, import_chunk_NBNIUYZZ.resourceOf)(address) || group && !canEncrypt(group)) return false;
+    if ((0, import_chunk_LDSE47Y2.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const [page, since] = await Promise.all([
       this.#lastWrittenPage(connection, address).catch(tools.ignoreRefusal),
       readMark(connection, address)
@@ -1397,7 +1396,7 @@ var Conversations = class {
     const pagesMax = groups.find(address)?.isLocal === false ? REMOTE_PAGES_MAX : Infinity;
     let page = await archive.rawPage({ before: "", asksAboutHidden: true });
     for (let pages = 1; ; pages++) {
-      if (page.isComplete || page.rows.some(({ record }) => record && (0, import_chunk_NBNIUYZZ.isWritten)(record)))
+      if (page.isComplete || page.rows.some(({ record }) => record && (0, import_chunk_LDSE47Y2.isWritten)(record)))
         return page;
       const before = page.rows[0].id;
       if (pages >= pagesMax) return { ...page, hiddenHistory: "encrypted" };
@@ -1466,7 +1465,7 @@ var Conversations = class {
   /** @param {string} conversation @param {number} time That of an encrypted message or a mark. */
   async #turnOn(conversation, time) {
     const { groups, isOff } = this.#base;
-    if (isOff || (0, import_chunk_NBNIUYZZ.resourceOf)(conversation)) return;
+    if (isOff || (0, import_chunk_LDSE47Y2.resourceOf)(conversation)) return;
     const isNews = (known) => !known?.isEncrypted && time > (known?.offAt ?? -Infinity);
     if (!isNews(this.get(conversation))) return;
     const group = groups.find(conversation);
@@ -1578,15 +1577,15 @@ function readBundle(element) {
 }
 function writeBundle({ identity, signature, signedPreKey, preKeys }) {
   const listed = preKeys.map(
-    ({ id, key }) => (0, import_chunk_NBNIUYZZ.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
+    ({ id, key }) => (0, import_chunk_LDSE47Y2.export_xml)("preKeyPublic", { preKeyId: id }, toBase64(key))
   );
-  return (0, import_chunk_NBNIUYZZ.export_xml)(
+  return (0, import_chunk_LDSE47Y2.export_xml)(
     "bundle",
     { xmlns: OMEMO },
-    (0, import_chunk_NBNIUYZZ.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
-    (0, import_chunk_NBNIUYZZ.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
-    (0, import_chunk_NBNIUYZZ.export_xml)("identityKey", {}, toBase64(identity)),
-    (0, import_chunk_NBNIUYZZ.export_xml)("prekeys", {}, listed)
+    (0, import_chunk_LDSE47Y2.export_xml)("signedPreKeyPublic", { signedPreKeyId: signedPreKey.id }, toBase64(signedPreKey.key)),
+    (0, import_chunk_LDSE47Y2.export_xml)("signedPreKeySignature", {}, toBase64(signature)),
+    (0, import_chunk_LDSE47Y2.export_xml)("identityKey", {}, toBase64(identity)),
+    (0, import_chunk_LDSE47Y2.export_xml)("prekeys", {}, listed)
   );
 }
 var Directory = class {
@@ -1608,8 +1607,8 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number[]} ids */
   setDevices(connection, ids) {
-    const devices = ids.map((id) => (0, import_chunk_NBNIUYZZ.export_xml)("device", { id }));
-    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_NBNIUYZZ.export_xml)("list", { xmlns: OMEMO }, devices));
+    const devices = ids.map((id) => (0, import_chunk_LDSE47Y2.export_xml)("device", { id }));
+    return this.#publish(connection, DEVICE_LIST, (0, import_chunk_LDSE47Y2.export_xml)("list", { xmlns: OMEMO }, devices));
   }
   /** @param {Connection} connection @param {number} id @param {Bundle} bundle */
   setBundle(connection, id, bundle) {
@@ -1628,12 +1627,12 @@ var Directory = class {
   }
   /** @param {Connection} connection @param {number} id */
   async deleteBundle(connection, id) {
-    await connection.request("set", (0, import_chunk_DITDNYCI.asOwner)((0, import_chunk_NBNIUYZZ.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
+    await connection.request("set", (0, import_chunk_LDSE47Y2.asOwner)((0, import_chunk_LDSE47Y2.export_xml)("delete", { node: bundleNode(id) }))).catch(this.#tools.ignoreRefusal);
   }
   /** @param {Connection} connection @param {string} address @param {string} node @param {string} name */
   async #read(connection, address, node, name) {
     const { expectReturn, ignoreRefusal } = this.#tools;
-    const request = (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node, max_items: 1 }));
+    const request = (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node, max_items: 1 }));
     const result = await connection.request("get", request, address).catch(expectReturn).catch(ignoreRefusal);
     return result?.getChild("items")?.getChild("item")?.getChild(name, OMEMO);
   }
@@ -1644,8 +1643,8 @@ var Directory = class {
    * @param {Element} payload
    */
   async #publish(connection, node, payload) {
-    const item = (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: "current" }, payload);
-    await (0, import_chunk_DITDNYCI.publishWith)(connection, node, item, { "pubsub#access_model": "open" });
+    const item = (0, import_chunk_LDSE47Y2.export_xml)("item", { id: "current" }, payload);
+    await (0, import_chunk_LDSE47Y2.publishWith)(connection, node, item, { "pubsub#access_model": "open" });
   }
 };
 var Acceptance = class {
@@ -1673,18 +1672,18 @@ var Acceptance = class {
 var AFFILIATIONS = ["owner", "admin", "member"];
 async function audienceOf({ groups, tools }, connection, address) {
   const refusal = (reason) => new tools.ChatError("cannot-encrypt", reason);
-  if ((0, import_chunk_NBNIUYZZ.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
+  if ((0, import_chunk_LDSE47Y2.resourceOf)(address)) throw refusal("Private messages through a group cannot be encrypted.");
   const group = groups.find(address);
   if (!group) return [.../* @__PURE__ */ new Set([connection.account, address])];
   await group.ready(connection);
   if (!canEncrypt(group))
     throw refusal("Only a private group that shows its members' addresses can be encrypted.");
   const lists = AFFILIATIONS.map(
-    (affiliation) => connection.request("get", (0, import_chunk_NBNIUYZZ.adminQuery)({ affiliation }), address)
+    (affiliation) => connection.request("get", (0, import_chunk_LDSE47Y2.adminQuery)({ affiliation }), address)
   );
   const results = await Promise.all(lists).catch(tools.expectReturn).catch(tools.ignoreRefusal);
   if (!results) throw refusal("The group does not show its members to this user.");
-  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_NBNIUYZZ.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
+  const members = results.flatMap((list) => list?.getChildren("item") ?? []).map(({ attrs }) => (0, import_chunk_LDSE47Y2.bare)(attrs.jid ?? "")).filter((member) => member.includes("@"));
   return [.../* @__PURE__ */ new Set([connection.account, ...members])];
 }
 var PAGE_ROWS2 = 250;
@@ -1694,11 +1693,11 @@ var nextTime = ({ rows, time }) => rows[0].record?.time ?? time;
 var byName = (positions) => new Map(positions.map((position) => [position[0], position]));
 var CatchUp = class {
   /** No archive has a message left. @type {Signal<void>} */
-  completed = new import_chunk_NBNIUYZZ.Signal();
+  completed = new import_chunk_LDSE47Y2.Signal();
   #base;
   #handle;
   /** Whether this connection has compared the list, and read what differs. */
-  #isListRead = new import_chunk_NBNIUYZZ.Value(false);
+  #isListRead = new import_chunk_LDSE47Y2.Value(false);
   /** @type {{connection: Connection, groups: string, done: Promise<unknown>} | undefined} */
   #run;
   /** @param {import('./cipher.js').Base} base @param {(row: RawRow) => Promise<unknown>} handle */
@@ -1739,7 +1738,7 @@ var CatchUp = class {
     const { vault, groups, entries, tools, session, picomemo } = this.#base;
     if (addresses.length > 0) {
       const isOver = () => this.#isListRead.get() || !session.connection;
-      await (0, import_chunk_NBNIUYZZ.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
+      await (0, import_chunk_LDSE47Y2.until)(isOver, [this.#isListRead, session.status], LIST_WAIT_MS);
     }
     const keys = await vault.keys.load().catch(() => null);
     if (!keys || !picomemo.isLoaded) return void 0;
@@ -1790,7 +1789,7 @@ var CatchUp = class {
   async #assertReachable(connection, address) {
     const { groups, remoteServers, tools } = this.#base;
     if (groups.find(address)?.isLocal !== false) return;
-    const ping = connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING }), address).catch(tools.ignoreRefusal);
+    const ping = connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("ping", { xmlns: import_chunk_NN3KIIYZ.PING }), address).catch(tools.ignoreRefusal);
     if (!await remoteServers.ask(connection, address, ping, { isRefresh: false }))
       throw new tools.ChatError(
         "remote-server-timeout",
@@ -1838,14 +1837,14 @@ var CLOCK_ERROR_MS = 2e3;
 var APP_NAME = /^[a-z][a-z -]{2,30}(?=[./])/i;
 var QUOTATION = /^(>[^\n]*\n+)+$/;
 function describesText(element) {
-  if (element.is("fallback", import_chunk_5ZNTCJZH.FALLBACK)) return element.attrs.for === import_chunk_5ZNTCJZH.REPLY;
-  return [import_chunk_5ZNTCJZH.REPLY, import_chunk_5ZNTCJZH.CORRECT, import_chunk_5ZNTCJZH.STYLING, import_chunk_5ZNTCJZH.EIDER_CLIENT].includes(element.getNS() ?? "");
+  if (element.is("fallback", import_chunk_NN3KIIYZ.FALLBACK)) return element.attrs.for === import_chunk_NN3KIIYZ.REPLY;
+  return [import_chunk_NN3KIIYZ.REPLY, import_chunk_NN3KIIYZ.CORRECT, import_chunk_NN3KIIYZ.STYLING, import_chunk_NN3KIIYZ.EIDER_CLIENT].includes(element.getNS() ?? "");
 }
 var Receiver = class {
   /** @type {Signal<import('./empty-messages.js').Request>} */
-  needsEmptyMessage = new import_chunk_NBNIUYZZ.Signal();
+  needsEmptyMessage = new import_chunk_LDSE47Y2.Signal();
   /** The address of a conversation with a message that has no key for this device. @type {Signal<string>} */
-  leftOut = new import_chunk_NBNIUYZZ.Signal();
+  leftOut = new import_chunk_LDSE47Y2.Signal();
   catchUp;
   #history;
   #connectedAt = 0;
@@ -1982,7 +1981,7 @@ var Receiver = class {
       keys?.id
     );
     const time = Math.min(stated, session.clock.now());
-    const resource = sender === session.account && !isGroup && (0, import_chunk_NBNIUYZZ.resourceOf)(stanza.attrs.from ?? "");
+    const resource = sender === session.account && !isGroup && (0, import_chunk_LDSE47Y2.resourceOf)(stanza.attrs.from ?? "");
     return {
       name: nameOf(conversation, sender, envelope),
       conversation,
@@ -1992,7 +1991,7 @@ var Receiver = class {
       hasExactTime: source !== "live" && (!isGroup || Boolean(groups.find(conversation)?.isLocal)),
       app: APP_NAME.exec(resource || "")?.[0],
       envelope,
-      hasContent: Boolean(envelope.payload || stanza.getChild("history", import_chunk_5ZNTCJZH.EIDER_CLIENT))
+      hasContent: Boolean(envelope.payload || stanza.getChild("history", import_chunk_NN3KIIYZ.EIDER_CLIENT))
     };
   }
   /**
@@ -2119,10 +2118,10 @@ var Receiver = class {
 };
 var isEncrypted = (record, stanza) => record.kind !== "error" && Boolean(stanza.getChild("encrypted", OMEMO));
 async function withText(record, stanza, body, encryption) {
-  const { text } = (0, import_chunk_NBNIUYZZ.splitReply)(stanza, body);
+  const { text } = (0, import_chunk_LDSE47Y2.splitReply)(stanza, body);
   const isQuotation = body.endsWith(text) && QUOTATION.test(body.slice(0, body.length - text.length));
   const elements = stanza.getChildElements().filter((child) => describesText(child) && (isQuotation || !child.is("fallback")));
-  const payload = (0, import_chunk_NBNIUYZZ.readPayload)((0, import_chunk_NBNIUYZZ.export_xml)("message", {}, (0, import_chunk_NBNIUYZZ.export_xml)("body", {}, body), elements));
+  const payload = (0, import_chunk_LDSE47Y2.readPayload)((0, import_chunk_LDSE47Y2.export_xml)("message", {}, (0, import_chunk_LDSE47Y2.export_xml)("body", {}, body), elements));
   if (payload.kind !== "message") return record;
   const split2 = splitLink(payload.content.text);
   const file = split2.file && await withDetails(split2.file, stanza);
@@ -2232,9 +2231,9 @@ var EmptyMessages = class {
     const children = [
       writeEnvelope(envelope),
       content.element,
-      (0, import_chunk_NBNIUYZZ.export_xml)("store", { xmlns: import_chunk_5ZNTCJZH.HINTS })
+      (0, import_chunk_LDSE47Y2.export_xml)("store", { xmlns: import_chunk_NN3KIIYZ.HINTS })
     ];
-    connection.send((0, import_chunk_NBNIUYZZ.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_NBNIUYZZ.randomId)() }, children));
+    connection.send((0, import_chunk_LDSE47Y2.export_xml)("message", { to: address, type: "chat", id: (0, import_chunk_LDSE47Y2.randomId)() }, children));
     return true;
   }
   /** @param {Connection} connection */
@@ -2257,7 +2256,7 @@ var EmptyMessages = class {
       const isRested = clock.now() - (device?.repairedAt ?? 0) > REPAIR_INTERVAL_MS[reason];
       return time >= (current?.time ?? 0) && isRested;
     };
-    if ((0, import_chunk_NBNIUYZZ.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
+    if ((0, import_chunk_LDSE47Y2.resourceOf)(person) || !isDue(deviceOf(await this.#people.get(person), id))) return;
     if (!await this.#mayAnswer(request)) return this.#postpone(request);
     await this.send(connection, person, {
       isDue: (device) => device.id === id && isDue(device),
@@ -2332,8 +2331,8 @@ var EmptyMessages = class {
     const { contacts, groups, session } = this.#base;
     if (person === session.account) return false;
     const group = groups.find(conversation);
-    const isLocal = group?.isLocal && (0, import_chunk_NBNIUYZZ.domainOf)(person) === (0, import_chunk_NBNIUYZZ.domainOf)(session.account);
-    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_NBNIUYZZ.isTrue)(group.bookmark?.attrs.autojoin));
+    const isLocal = group?.isLocal && (0, import_chunk_LDSE47Y2.domainOf)(person) === (0, import_chunk_LDSE47Y2.domainOf)(session.account);
+    return contacts.seesPresence(person) || Boolean(isLocal && (0, import_chunk_LDSE47Y2.isTrue)(group.bookmark?.attrs.autojoin));
   }
 };
 var LISTED_MAX = 50;
@@ -2349,7 +2348,7 @@ function limitList(ids, person) {
 }
 var People = class {
   /** The address of a person whose server has reported a new device list. @type {Signal<string>} */
-  listChanged = new import_chunk_NBNIUYZZ.Signal();
+  listChanged = new import_chunk_LDSE47Y2.Signal();
   #base;
   /** By address, the lists that were read on this connection. @type {Map<string, {ids: number[], time: number}>} */
   #lists = /* @__PURE__ */ new Map();
@@ -2359,7 +2358,7 @@ var People = class {
     this.#base = base;
     session.online.on(() => this.#lists.clear());
     session.stanzas.on((stanza) => {
-      if (!(0, import_chunk_DITDNYCI.eventOf)(stanza, DEVICE_LIST)) return;
+      if (!(0, import_chunk_LDSE47Y2.eventOf)(stanza, DEVICE_LIST)) return;
       const address = stanza.attrs.from ?? session.account;
       this.forgetList(address);
       this.listChanged.emit(address);
@@ -3316,12 +3315,12 @@ var Picomemo = class _Picomemo {
     return {
       omemoDriverHmac(key, input, length, output) {
         if (equalBytes(at(key, 32), new Uint8Array(32))) return ERRORS.crypto;
-        return put(output, (0, import_chunk_DITDNYCI.hmac)(import_chunk_DITDNYCI.sha256, at(key, 32), at(input, length)));
+        return put(output, (0, import_chunk_HCSFINFJ.hmac)(import_chunk_HCSFINFJ.sha256, at(key, 32), at(input, length)));
       },
       omemoDriverHkdf: (salt, saltLength, key, keyLength, info, infoLength, output, length) => put(
         output,
-        (0, import_chunk_DITDNYCI.hkdf)(
-          import_chunk_DITDNYCI.sha256,
+        (0, import_chunk_HCSFINFJ.hkdf)(
+          import_chunk_HCSFINFJ.sha256,
           at(key, keyLength),
           at(salt, saltLength),
           at(info, infoLength),
@@ -3350,7 +3349,7 @@ var PROBE_AFTER_MS = 30 * DAY_MS;
 var ABANDONED_MS = 90 * DAY_MS;
 var NAME_CHARACTERS = 100;
 async function readUsage(connection) {
-  const items = await (0, import_chunk_DITDNYCI.itemsOf)(connection.request("get", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: NODE }))));
+  const items = await (0, import_chunk_LDSE47Y2.itemsOf)(connection.request("get", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: NODE }))));
   return new Map(
     items.map((item) => {
       const { name, bundle, ...times } = item.getChild("device", NODE)?.attrs ?? {};
@@ -3364,12 +3363,12 @@ async function readUsage(connection) {
     })
   );
 }
-var writeUsage = (connection, id, record) => (0, import_chunk_DITDNYCI.publishPrivate)(
+var writeUsage = (connection, id, record) => (0, import_chunk_LDSE47Y2.publishPrivate)(
   connection,
   NODE,
-  (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.export_xml)("device", { xmlns: NODE, ...record }))
+  (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, (0, import_chunk_LDSE47Y2.export_xml)("device", { xmlns: NODE, ...record }))
 );
-var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node: NODE }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))));
+var deleteUsage = (connection, id) => connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("retract", { node: NODE }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }))));
 var Usage = class {
   #base;
   #people;
@@ -3438,7 +3437,7 @@ var Usage = class {
     const { directory, session } = this.#base;
     const now = session.clock.now();
     const published = await directory.bundle(connection, session.account, id);
-    const bundle = published ? toBase64((0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
+    const bundle = published ? toBase64((0, import_chunk_HCSFINFJ.sha256)((0, import_chunk_LDSE47Y2.utf8)(`${writeBundle(published)}`)).subarray(0, 12)) : "none";
     const { found = now, used = 0, probed } = record;
     const usedNow = Math.max(
       used,
@@ -3476,13 +3475,13 @@ function idsOf({ fullAddress }) {
   );
 }
 var OwnDevice = class {
-  published = new import_chunk_NBNIUYZZ.Value(
+  published = new import_chunk_LDSE47Y2.Value(
     /** @type {{id: number, fingerprint: string} | undefined} */
     void 0
   );
   #base;
   #job;
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   /** @type {Connection | undefined} */
   #checkedOn;
   /** Keys that another tab's logout has deleted must not be replaced. */
@@ -3504,7 +3503,7 @@ var OwnDevice = class {
     });
     session.online.on(() => this.#job.schedule());
     session.stanzas.on((stanza) => {
-      if (session.isFromAccount(stanza) && (0, import_chunk_DITDNYCI.eventOf)(stanza, DEVICE_LIST))
+      if (session.isFromAccount(stanza) && (0, import_chunk_LDSE47Y2.eventOf)(stanza, DEVICE_LIST))
         this.#job.schedule(BURST_MS);
     });
   }
@@ -3535,7 +3534,7 @@ var OwnDevice = class {
     const usedPreKeys = [...keys.usedPreKeys, ...added].map(
       (used) => used.id === id ? { ...used, claims: withClaim(used.claims, claim) } : used
     ).slice(-USED_PRE_KEYS_MAX);
-    if ((0, import_chunk_NBNIUYZZ.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
+    if ((0, import_chunk_LDSE47Y2.isEqual)(usedPreKeys, keys.usedPreKeys)) return;
     await vault.keys.update(() => ({
       ...keys,
       store: replaced?.store ?? keys.store,
@@ -3664,8 +3663,8 @@ var RemoteServers = class {
    * @returns {Promise<{value: T} | undefined>}
    */
   ask(connection, address, request, { isRefresh }) {
-    const domain = (0, import_chunk_NBNIUYZZ.domainOf)(address);
-    if (domain === (0, import_chunk_NBNIUYZZ.domainOf)(connection.account)) return request.then((value) => ({ value }));
+    const domain = (0, import_chunk_LDSE47Y2.domainOf)(address);
+    if (domain === (0, import_chunk_LDSE47Y2.domainOf)(connection.account)) return request.then((value) => ({ value }));
     const state = this.#states.get(domain);
     const startedAt = performance.now();
     return new Promise((resolve, reject) => {
@@ -3694,7 +3693,7 @@ var RemoteServers = class {
   }
 };
 var FALLBACK2 = "This message is encrypted with OMEMO, which your app does not support.";
-var HARMLESS = [import_chunk_5ZNTCJZH.RECEIPTS, import_chunk_5ZNTCJZH.MARKERS, import_chunk_5ZNTCJZH.CHAT_STATES, import_chunk_5ZNTCJZH.STANZA_ID, import_chunk_5ZNTCJZH.HINTS];
+var HARMLESS = [import_chunk_NN3KIIYZ.RECEIPTS, import_chunk_NN3KIIYZ.MARKERS, import_chunk_NN3KIIYZ.CHAT_STATES, import_chunk_NN3KIIYZ.STANZA_ID, import_chunk_NN3KIIYZ.HINTS];
 var SMALL_GROUP = 20;
 var Sender = class {
   #base;
@@ -3720,13 +3719,13 @@ var Sender = class {
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
     if (!await this.mustEncrypt(connection, entry)) {
-      if ((0, import_chunk_NBNIUYZZ.isEncryptedUrl)(entry.url))
+      if ((0, import_chunk_LDSE47Y2.isEncryptedUrl)(entry.url))
         throw this.#refusal("The file's link has its key, so it must be encrypted.");
       return void 0;
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_NBNIUYZZ.compose)(entry, isGroup);
+    const plain = (0, import_chunk_LDSE47Y2.compose)(entry, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -3763,13 +3762,13 @@ var Sender = class {
       ]);
       return sealed;
     });
-    return (0, import_chunk_NBNIUYZZ.export_xml)(
+    return (0, import_chunk_LDSE47Y2.export_xml)(
       "message",
       { ...plain.attrs },
       writeEnvelope(envelope),
       entry.url && entry.file && await writeDetails(entry.url, entry.file),
-      (0, import_chunk_NBNIUYZZ.export_xml)("encryption", { xmlns: import_chunk_5ZNTCJZH.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
-      (0, import_chunk_NBNIUYZZ.export_xml)("body", {}, FALLBACK2),
+      (0, import_chunk_LDSE47Y2.export_xml)("encryption", { xmlns: import_chunk_NN3KIIYZ.ENCRYPTION, namespace: OMEMO, name: "OMEMO" }),
+      (0, import_chunk_LDSE47Y2.export_xml)("body", {}, FALLBACK2),
       plain.getChildElements().filter((child) => describesText(child) || HARMLESS.includes(child.getNS() ?? ""))
     );
   }
@@ -3874,7 +3873,7 @@ var Table = class {
   }
   /** @param {string} key */
   #numberOf(key) {
-    return (0, import_chunk_DITDNYCI.sha256)((0, import_chunk_NBNIUYZZ.utf8)(key))[0] % this.#parts;
+    return (0, import_chunk_HCSFINFJ.sha256)((0, import_chunk_LDSE47Y2.utf8)(key))[0] % this.#parts;
   }
   /** @param {string} key */
   #partOf(key) {
@@ -3970,11 +3969,11 @@ async function openVault(session, { ChatError }, onFailure) {
   await Promise.all([backupQueue.load(), backupPlace.load()]).catch(
     (error) => error instanceof SyntaxError ? backupPlace.erase().then(() => backupQueue.erase()) : void 0
   ).catch(onFailure);
-  const queued = new import_chunk_NBNIUYZZ.Signal();
+  const queued = new import_chunk_LDSE47Y2.Signal();
   const people = new Table(storage, "omemo/people", 64);
   const messageKeys = new Table(storage, "omemo/messages", 256, MESSAGE_KEYS_PER_PART);
   const deleted = () => new ChatError("closed", "The keys of this device have been deleted.");
-  const inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  const inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   const exclusively = (work) => inTurn(() => storage.lock("omemo", work));
   session.savers.push(() => inTurn(async () => {
   }));
@@ -4054,10 +4053,10 @@ async function openVault(session, { ChatError }, onFailure) {
   };
 }
 async function features(own) {
-  const names = [...own, `${DEVICE_LIST}+notify`, `${MARKS}+notify`].sort();
+  const names = [...own, `${DEVICE_LIST}+notify`].sort();
   const hash = await crypto.subtle.digest(
     "SHA-1",
-    (0, import_chunk_NBNIUYZZ.utf8)(["client/web//", ...names, ""].join("<"))
+    (0, import_chunk_LDSE47Y2.utf8)(["client/web//", ...names, ""].join("<"))
   );
   return { names, hash: toBase64(new Uint8Array(hash)) };
 }
@@ -4074,7 +4073,7 @@ async function openBase({ session, groups, entries, contacts, feed }, tools, opt
       "invalid",
       "With encryption, a store that has `share` needs `lock`."
     );
-  const problem = new import_chunk_NBNIUYZZ.Value(
+  const problem = new import_chunk_LDSE47Y2.Value(
     /** @type {Reason | undefined} */
     void 0
   );
@@ -4157,37 +4156,37 @@ function omemo({ isOff = false, asksUser = false } = {}) {
 }
 var Omemo = class {
   protocol = OMEMO;
-  device = new import_chunk_NBNIUYZZ.Value(
+  device = new import_chunk_LDSE47Y2.Value(
     /** @type {ReturnType<api.Omemo['device']['get']>} */
     void 0
   );
-  conversations = new import_chunk_NBNIUYZZ.Value(
+  conversations = new import_chunk_LDSE47Y2.Value(
     /** @type {api.EncryptedConversation[]} */
     []
   );
-  notices = new import_chunk_NBNIUYZZ.Value(
+  notices = new import_chunk_LDSE47Y2.Value(
     /** @type {api.DeviceNotice[]} */
     []
   );
-  problem = new import_chunk_NBNIUYZZ.Value(
+  problem = new import_chunk_LDSE47Y2.Value(
     /** @type {ReturnType<api.Omemo['problem']['get']>} */
     void 0
   );
-  incomingHistory = new import_chunk_NBNIUYZZ.Value(
+  incomingHistory = new import_chunk_LDSE47Y2.Value(
     /** @type {api.HistoryTransfer | undefined} */
     void 0
   );
-  waitingHistory = new import_chunk_NBNIUYZZ.Value(
+  waitingHistory = new import_chunk_LDSE47Y2.Value(
     /** @type {ReturnType<api.Omemo['waitingHistory']['get']>} */
     void 0
   );
-  backup = new import_chunk_NBNIUYZZ.Value(
+  backup = new import_chunk_LDSE47Y2.Value(
     /** @type {api.BackupState | undefined} */
     void 0
   );
   #options;
   /** @type {Signal<string>} */
-  #devicesChanged = new import_chunk_NBNIUYZZ.Signal();
+  #devicesChanged = new import_chunk_LDSE47Y2.Signal();
   onDevicesChanged = this.#devicesChanged.on;
   #isAttached = false;
   /** @type {(parts: Promise<Assembled>) => void} */
@@ -4242,7 +4241,7 @@ var Omemo = class {
       throw new tools.ChatError("invalid", "isEncrypted must be true or false.");
     if (isEncrypted2 && this.#options.isOff)
       throw new tools.ChatError("cannot-encrypt", "Encryption is turned off.");
-    await conversations.choose((0, import_chunk_NBNIUYZZ.normalise)(conversation), isEncrypted2);
+    await conversations.choose((0, import_chunk_LDSE47Y2.normalise)(conversation), isEncrypted2);
   }
   /** @param {string} conversation */
   async withoutKeys(conversation) {
@@ -4255,18 +4254,18 @@ var Omemo = class {
   /** @param {string} conversation */
   async checkKeys(conversation) {
     const { sender, session } = await this.#parts;
-    return sender.checkKeys(await session.connected(), (0, import_chunk_NBNIUYZZ.normalise)(conversation));
+    return sender.checkKeys(await session.connected(), (0, import_chunk_LDSE47Y2.normalise)(conversation));
   }
   /** @param {string} group @param {readonly string[]} people */
   async leaveOut(group, people) {
     const { conversations } = await this.#parts;
-    const leftOut = people.map(import_chunk_NBNIUYZZ.normalise);
-    await conversations.change((0, import_chunk_NBNIUYZZ.normalise)(group), () => ({ leftOut }));
+    const leftOut = people.map(import_chunk_LDSE47Y2.normalise);
+    await conversations.change((0, import_chunk_LDSE47Y2.normalise)(group), () => ({ leftOut }));
   }
   /** @param {string} given */
   async devices(given) {
     const { own, people, session, vault } = await this.#parts;
-    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
+    const address = (0, import_chunk_LDSE47Y2.bare)((0, import_chunk_LDSE47Y2.normalise)(given));
     const connection = await session.connected();
     const published = await people.lookUp(connection, await own.ready(connection), address, {
       readsAll: true
@@ -4336,7 +4335,7 @@ var Omemo = class {
   /** @type {api.Omemo['setTrust']} */
   async setTrust(given, { id, fingerprint }, trust) {
     const { people, session, tools, vault } = await this.#parts;
-    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
+    const address = (0, import_chunk_LDSE47Y2.bare)((0, import_chunk_LDSE47Y2.normalise)(given));
     if (!CHOICES.includes(trust))
       throw new tools.ChatError("invalid", `The trust must be one of ${CHOICES.join(", ")}.`);
     await vault.locked(async (keys) => {
@@ -4364,7 +4363,7 @@ var Omemo = class {
   /** @param {string} given */
   async dismiss(given) {
     const { session, vault } = await this.#parts;
-    const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(given));
+    const address = (0, import_chunk_LDSE47Y2.bare)((0, import_chunk_LDSE47Y2.normalise)(given));
     session.assertRunning();
     await vault.notices.update((notices) => notices.filter(({ person }) => person !== address));
   }

@@ -25,11 +25,11 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_F6EC7EHZ = require("./chunk-F6EC7EHZ.js");
-var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+var import_chunk_P5DEFA5A = require("./chunk-P5DEFA5A.js");
+var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
+var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var import_react = require("react");
 var NO_VALUE = { get: () => void 0, subscribe: () => () => {
 } };
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_F6EC7EHZ.createChat)(
+      chat = (0, import_chunk_P5DEFA5A.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });
@@ -69,7 +69,7 @@ function useChat(options) {
       isWanted = false;
       setResult(void 0);
       if (chat)
-        closing = Promise.all([closing, chat.close().catch(import_chunk_5ZNTCJZH.logUnexpected)]).then(doNothing);
+        closing = Promise.all([closing, chat.close().catch(import_chunk_NN3KIIYZ.logUnexpected)]).then(doNothing);
     };
   }, [login]);
   if (result?.error) throw result.error;
@@ -125,7 +125,7 @@ function usePeople(chat, addresses, lookUp) {
     const load = async () => {
       const attempt = ++newest;
       const loaded = await lookUp(chat, wanted).catch((error) => {
-        if (!(error instanceof import_chunk_5ZNTCJZH.ChatError)) (0, import_chunk_5ZNTCJZH.logUnexpected)(error);
+        if (!(error instanceof import_chunk_NN3KIIYZ.ChatError)) (0, import_chunk_NN3KIIYZ.logUnexpected)(error);
       });
       if (!loaded || attempt !== newest) return;
       const content = JSON.stringify([...loaded]);

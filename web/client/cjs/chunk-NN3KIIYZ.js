@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_5ZNTCJZH_exports = {};
-__export(chunk_5ZNTCJZH_exports, {
+var chunk_NN3KIIYZ_exports = {};
+__export(chunk_NN3KIIYZ_exports, {
   ATTACH: () => ATTACH,
   BIND: () => BIND,
   BLOCKING: () => BLOCKING,
@@ -48,6 +48,7 @@ __export(chunk_5ZNTCJZH_exports, {
   EIDER_NAMES: () => EIDER_NAMES,
   EIDER_NOTIFY: () => EIDER_NOTIFY,
   EIDER_OFFLINE: () => EIDER_OFFLINE,
+  EIDER_OMEMO_MARKS: () => EIDER_OMEMO_MARKS,
   EIDER_PHOTO: () => EIDER_PHOTO,
   EIDER_PRIVATE_CHATS: () => EIDER_PRIVATE_CHATS,
   EIDER_PUSH: () => EIDER_PUSH,
@@ -126,7 +127,7 @@ __export(chunk_5ZNTCJZH_exports, {
   serial: () => serial,
   skipFailure: () => skipFailure
 });
-module.exports = __toCommonJS(chunk_5ZNTCJZH_exports);
+module.exports = __toCommonJS(chunk_NN3KIIYZ_exports);
 var ATTACH = "urn:xmpp:message-attaching:1";
 var BIND = "urn:xmpp:bind:0";
 var BLOCKING = "urn:xmpp:blocking";
@@ -157,6 +158,7 @@ var EIDER_MUCSUB = "urn:eider:mucsub:0";
 var EIDER_NAMES = "urn:eider:names:0";
 var EIDER_NOTIFY = "urn:eider:notify:0";
 var EIDER_OFFLINE = "urn:eider:offline:0";
+var EIDER_OMEMO_MARKS = "urn:eider:omemo-conversations:0";
 var EIDER_PHOTO = "urn:eider:photo:0";
 var EIDER_PRIVATE_CHATS = "urn:eider:private-chats:0";
 var EIDER_PUSH = "urn:eider:push:0";

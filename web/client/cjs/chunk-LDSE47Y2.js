@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_NBNIUYZZ_exports = {};
-__export(chunk_NBNIUYZZ_exports, {
+var chunk_LDSE47Y2_exports = {};
+__export(chunk_LDSE47Y2_exports, {
   MemberCache: () => MemberCache,
   NUMBERS: () => NUMBERS,
   OWN: () => OWN,
@@ -26,6 +26,7 @@ __export(chunk_NBNIUYZZ_exports, {
   UNSPACED: () => UNSPACED,
   Value: () => Value,
   adminQuery: () => adminQuery,
+  asOwner: () => asOwner,
   bare: () => bare,
   binary: () => binary,
   checkPlatform: () => checkPlatform,
@@ -33,6 +34,7 @@ __export(chunk_NBNIUYZZ_exports, {
   derive: () => derive,
   domainOf: () => domainOf,
   elementsOf: () => elementsOf,
+  eventOf: () => eventOf,
   export_xml: () => export_xml,
   fieldOf: () => fieldOf,
   fileOf: () => fileOf,
@@ -49,18 +51,23 @@ __export(chunk_NBNIUYZZ_exports, {
   isTrue: () => isTrue,
   isWebUrl: () => isWebUrl,
   isWritten: () => isWritten,
+  itemsOf: () => itemsOf,
   keepMentions: () => keepMentions,
   matchesName: () => matchesName,
   matchesText: () => matchesText,
   mentionsUser: () => mentionsUser,
   normalise: () => normalise,
   parse: () => parse,
+  publishPrivate: () => publishPrivate,
+  publishWith: () => publishWith,
+  pubsub: () => pubsub,
   randomId: () => randomId,
   readData: () => readData,
   readHiddenOccupants: () => readHiddenOccupants,
   readMembers: () => readMembers,
   readMutedOthers: () => readMutedOthers,
   readPayload: () => readPayload,
+  readPrivate: () => readPrivate,
   readRecord: () => readRecord,
   reasonIn: () => reasonIn,
   resourceOf: () => resourceOf,
@@ -78,8 +85,8 @@ __export(chunk_NBNIUYZZ_exports, {
   withOutcome: () => withOutcome,
   withSources: () => withSources
 });
-module.exports = __toCommonJS(chunk_NBNIUYZZ_exports);
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+module.exports = __toCommonJS(chunk_LDSE47Y2_exports);
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var __create = Object.create;
 var __defProp2 = Object.defineProperty;
 var __getOwnPropDesc2 = Object.getOwnPropertyDescriptor;
@@ -867,7 +874,7 @@ var domainOf = (address) => bare(address).replace(/.*@/, "");
 var resourceOf = (address) => address.slice(bare(address).length + 1) || void 0;
 function normalise(address) {
   if (!/^([^\s"&'/:<>@]+@)?[^\s"&'/<>@]+(\/.+)?$/.test(address))
-    throw (0, import_chunk_5ZNTCJZH.invalid)(`"${address}" is not an address.`);
+    throw (0, import_chunk_NN3KIIYZ.invalid)(`"${address}" is not an address.`);
   return bare(address).normalize("NFKC").toLowerCase().replace(/\.$/, "") + address.slice(bare(address).length);
 }
 var NEEDS = {
@@ -882,7 +889,7 @@ var NEEDS = {
 };
 function checkPlatform(Socket) {
   if (!Socket && !globalThis.WebSocket) {
-    throw new import_chunk_5ZNTCJZH.ChatError(
+    throw new import_chunk_NN3KIIYZ.ChatError(
       "invalid",
       "Pass the option WebSocket, for example from the package ws."
     );
@@ -895,7 +902,7 @@ function checkPlatform(Socket) {
   const missing = Object.entries(NEEDS).filter(([path]) => typeof find(path) !== "function");
   if (missing.length === 0) return;
   const advice = new Set(missing.map(([, text]) => text).filter(Boolean));
-  throw new import_chunk_5ZNTCJZH.ChatError(
+  throw new import_chunk_NN3KIIYZ.ChatError(
     "unsupported",
     [`This platform lacks ${missing.map(([path]) => path).join(", ")}.`, ...advice].join(" ")
   );
@@ -1009,19 +1016,19 @@ var ROLES = (
   ["owner", "admin", "member"]
 );
 var COPY_MS = 6e5;
-var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_5ZNTCJZH.MUC_ADMIN }, export_xml("item", item));
+var adminQuery = (item) => export_xml("query", { xmlns: import_chunk_NN3KIIYZ.MUC_ADMIN }, export_xml("item", item));
 async function readAffiliated(connection, group, max) {
   const lists = await Promise.all(
     ROLES.map((affiliation) => {
       if (affiliation === "member" && group.info?.isForEverybody) return void 0;
-      const paging = max && group.isLocal ? export_xml("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, export_xml("max", {}, `${max}`)) : void 0;
+      const paging = max && group.isLocal ? export_xml("set", { xmlns: import_chunk_NN3KIIYZ.RSM }, export_xml("max", {}, `${max}`)) : void 0;
       const query = export_xml(
         "query",
-        { xmlns: import_chunk_5ZNTCJZH.MUC_ADMIN },
+        { xmlns: import_chunk_NN3KIIYZ.MUC_ADMIN },
         export_xml("item", { affiliation }),
         paging
       );
-      return connection.request("get", query, group.address).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      return connection.request("get", query, group.address).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     })
   );
   const members = /* @__PURE__ */ new Map();
@@ -1050,7 +1057,7 @@ async function readHiddenOccupants(connection, group) {
   );
   if (!group.isJoined || !group.isAnonymousAndPublic || !seesOnlyAdmins) return hidden;
   for (const role of ["participant", "visitor"]) {
-    const list = await connection.request("get", adminQuery({ role }), group.address).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const list = await connection.request("get", adminQuery({ role }), group.address).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     for (const { attrs } of list?.getChildren("item") ?? []) {
       const { nick = "", jid, affiliation } = attrs;
       hidden.set(nick, {
@@ -1143,7 +1150,7 @@ function withOccupants(affiliated, group, hidden = /* @__PURE__ */ new Map()) {
   return [...members.values()];
 }
 async function readMutedOthers(connection, group) {
-  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const list = await connection.request("get", adminQuery({ affiliation: "none" }), group.address).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   const muted = list?.getChildren("item").filter(({ attrs }) => attrs.role === "visitor") ?? [];
   return muted.map(({ attrs }) => ({
     address: attrs.jid,
@@ -1171,35 +1178,35 @@ function infoOf(file) {
   };
 }
 function writeFile(url, file) {
-  const link = export_xml("x", { xmlns: import_chunk_5ZNTCJZH.OOB }, export_xml("url", {}, url));
+  const link = export_xml("x", { xmlns: import_chunk_NN3KIIYZ.OOB }, export_xml("url", {}, url));
   if (!file) return link;
   const fields = Object.entries(infoOf(file)).map(([name, value]) => {
-    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_5ZNTCJZH.FILE_METADATA } : {};
+    const namespace = name === "width" || name === "height" ? { xmlns: import_chunk_NN3KIIYZ.FILE_METADATA } : {};
     return export_xml(name === "type" ? "media-type" : name, namespace, `${value}`);
   });
-  const data = { xmlns: import_chunk_5ZNTCJZH.REFERENCE, type: "data" };
+  const data = { xmlns: import_chunk_NN3KIIYZ.REFERENCE, type: "data" };
   const sources = export_xml("sources", {}, export_xml("reference", { ...data, uri: url }));
   const share = export_xml(
     "media-sharing",
-    { xmlns: import_chunk_5ZNTCJZH.MEDIA_SHARING },
-    export_xml("file", { xmlns: import_chunk_5ZNTCJZH.JINGLE_FILE }, fields),
+    { xmlns: import_chunk_NN3KIIYZ.MEDIA_SHARING },
+    export_xml("file", { xmlns: import_chunk_NN3KIIYZ.JINGLE_FILE }, fields),
     sources
   );
   return [link, export_xml("reference", data, share)];
 }
 function readFiles(stanza) {
-  const references = stanza.getChildren("reference", import_chunk_5ZNTCJZH.REFERENCE);
+  const references = stanza.getChildren("reference", import_chunk_NN3KIIYZ.REFERENCE);
   const shares = [
-    ...stanza.getChildren("file-sharing", import_chunk_5ZNTCJZH.FILE_SHARING),
+    ...stanza.getChildren("file-sharing", import_chunk_NN3KIIYZ.FILE_SHARING),
     ...references.flatMap(
-      (reference) => reference.getChildren("media-sharing", import_chunk_5ZNTCJZH.MEDIA_SHARING)
+      (reference) => reference.getChildren("media-sharing", import_chunk_NN3KIIYZ.MEDIA_SHARING)
     )
   ].map((share) => ({
     id: share.attrs.id,
     metadata: share.getChild("file"),
     url: urlIn(share.getChild("sources"))
   }));
-  const links = stanza.getChildren("x", import_chunk_5ZNTCJZH.OOB).map((link) => link.getChildText("url"));
+  const links = stanza.getChildren("x", import_chunk_NN3KIIYZ.OOB).map((link) => link.getChildText("url"));
   const attached = readSources(stanza)?.urls.map(({ url }) => url) ?? [];
   for (const url of [...links, ...attached].filter(isWebUrl).slice(0, FILES_MAX)) {
     if (shares.some((share) => share.url === url)) continue;
@@ -1216,8 +1223,8 @@ function readFiles(stanza) {
   };
 }
 function readSources(stanza) {
-  const id = stanza.getChild("attach-to", import_chunk_5ZNTCJZH.ATTACH)?.attrs.id;
-  const all = stanza.getChildren("sources", import_chunk_5ZNTCJZH.FILE_SHARING).slice(0, FILES_MAX);
+  const id = stanza.getChild("attach-to", import_chunk_NN3KIIYZ.ATTACH)?.attrs.id;
+  const all = stanza.getChildren("sources", import_chunk_NN3KIIYZ.FILE_SHARING).slice(0, FILES_MAX);
   const urls = all.flatMap((sources) => {
     const url = urlIn(sources);
     return url ? { file: sources.attrs.id, url } : [];
@@ -1235,8 +1242,8 @@ function withSources({ file: first, moreFiles = [], fileIds = [] }, { urls }) {
 }
 function withoutLinks(stanza, text, { file, moreFiles = [] }) {
   if (!file?.url) return text;
-  const fallback = stanza.getChildren("fallback", import_chunk_5ZNTCJZH.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_5ZNTCJZH.FILE_SHARING);
-  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_5ZNTCJZH.STICKERS))
+  const fallback = stanza.getChildren("fallback", import_chunk_NN3KIIYZ.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_NN3KIIYZ.FILE_SHARING);
+  if (fallback && !fallback.getChild("body")?.attrs.end || stanza.getChild("sticker", import_chunk_NN3KIIYZ.STICKERS))
     return "";
   return [file, ...moreFiles].reduceRight(
     (rest, { url }) => url && rest.endsWith(url) ? rest.slice(0, -url.length).trimEnd() : rest,
@@ -1324,14 +1331,14 @@ var serialise = (element) => String(element).replace(FORBIDDEN_CHARACTERS, " ");
 var isTrue = (value) => value === "true" || value === "1";
 var fromBase64 = (text) => fromBinary(atob(text));
 function fieldOf(parent, name) {
-  const fields = parent?.getChildren("x", import_chunk_5ZNTCJZH.FORMS).flatMap((one) => one.getChildren("field"));
+  const fields = parent?.getChildren("x", import_chunk_NN3KIIYZ.FORMS).flatMap((one) => one.getChildren("field"));
   return fields?.find(({ attrs }) => attrs.var === name)?.getChildText("value");
 }
 var valuesOf = (values) => [values].flat().map((value) => export_xml("value", {}, value));
 function form(fields) {
   return export_xml(
     "x",
-    { xmlns: import_chunk_5ZNTCJZH.FORMS, type: "submit" },
+    { xmlns: import_chunk_NN3KIIYZ.FORMS, type: "submit" },
     Object.entries(fields).map(
       ([name, value]) => value !== void 0 && export_xml("field", { var: name }, valuesOf(value))
     )
@@ -1340,9 +1347,9 @@ function form(fields) {
 function fromPlain({ name, attrs = {}, children = [] }, depth = 0) {
   const names = [name, ...Object.keys(attrs).filter((key) => key !== "xml:lang")];
   if (!names.every((one) => NAME.test(one)))
-    throw (0, import_chunk_5ZNTCJZH.invalid)(`<${name}> has an invalid name or attribute name.`);
-  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_5ZNTCJZH.invalid)(`<${name}> needs an xmlns attribute.`);
-  if (depth > DEPTH_MAX) throw (0, import_chunk_5ZNTCJZH.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
+    throw (0, import_chunk_NN3KIIYZ.invalid)(`<${name}> has an invalid name or attribute name.`);
+  if (depth === 0 && !attrs.xmlns) throw (0, import_chunk_NN3KIIYZ.invalid)(`<${name}> needs an xmlns attribute.`);
+  if (depth > DEPTH_MAX) throw (0, import_chunk_NN3KIIYZ.invalid)(`Elements can be nested ${DEPTH_MAX} deep.`);
   return export_xml(
     name,
     { ...attrs },
@@ -1356,6 +1363,37 @@ function toPlain({ name, attrs, children }) {
     children: children.map((child) => typeof child === "string" ? child : toPlain(child))
   };
 }
+var pubsub = (...children) => export_xml("pubsub", { xmlns: import_chunk_NN3KIIYZ.PUBSUB }, children);
+var asOwner = (action) => export_xml("pubsub", { xmlns: `${import_chunk_NN3KIIYZ.PUBSUB}#owner` }, action);
+function eventOf(stanza, node) {
+  const items = stanza.getChild("event", import_chunk_NN3KIIYZ.EVENT)?.getChild("items");
+  return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
+}
+async function itemsOf(request) {
+  return (await request.catch(import_chunk_NN3KIIYZ.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
+}
+async function readPrivate(connection, node, id) {
+  const items = await itemsOf(
+    connection.request("get", pubsub(export_xml("items", { node }, export_xml("item", { id }))))
+  );
+  return items.find(({ attrs }) => attrs.id === id);
+}
+async function publishWith(connection, node, item, settings) {
+  const formOf = (type) => form({ FORM_TYPE: `${import_chunk_NN3KIIYZ.PUBSUB}#${type}`, ...settings });
+  const options = export_xml("publish-options", {}, formOf("publish-options"));
+  const request = pubsub(export_xml("publish", { node }, item), options);
+  await connection.request("set", request).catch(async (error) => {
+    if (error.code !== "conflict") throw error;
+    await connection.request("set", asOwner(export_xml("configure", { node }, formOf("node_config"))));
+    await connection.request("set", request);
+  });
+}
+var publishPrivate = (connection, node, item) => publishWith(connection, node, item, {
+  "pubsub#persist_items": "true",
+  "pubsub#max_items": "max",
+  "pubsub#send_last_published_item": "never",
+  "pubsub#access_model": "whitelist"
+});
 var UNANSWERED_MS = 29e3;
 var STEPS = ["proceed", "reject", "retract", "finish"];
 var LISTED_OUTCOMES = (
@@ -1364,16 +1402,16 @@ var LISTED_OUTCOMES = (
 );
 var REASONS_AFTER_TALK = [void 0, "success", "expired", "gone", "connectivity-error"];
 function readProposal(stanza) {
-  const proposal = stanza.getChild("propose", import_chunk_5ZNTCJZH.CALLS);
-  const media = proposal?.getChildren("description", import_chunk_5ZNTCJZH.RTP).map(({ attrs }) => attrs.media);
+  const proposal = stanza.getChild("propose", import_chunk_NN3KIIYZ.CALLS);
+  const media = proposal?.getChildren("description", import_chunk_NN3KIIYZ.RTP).map(({ attrs }) => attrs.media);
   const id = proposal?.attrs.id;
   if (!id || !media?.length || stanza.attrs.type === "groupchat") return void 0;
   return { id, isVideo: media.includes("video") };
 }
 function readCallStep(stanza) {
-  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_5ZNTCJZH.CALLS)).find(Boolean);
+  const element = STEPS.map((name) => stanza.getChild(name, import_chunk_NN3KIIYZ.CALLS)).find(Boolean);
   if (!element?.attrs.id || stanza.attrs.type === "groupchat") return void 0;
-  const seconds = element.getChildText("seconds", import_chunk_5ZNTCJZH.EIDER_CLIENT) ?? "";
+  const seconds = element.getChildText("seconds", import_chunk_NN3KIIYZ.EIDER_CLIENT) ?? "";
   return {
     kind: "call",
     target: element.attrs.id,
@@ -1414,7 +1452,7 @@ var DEPTH_MAX2 = 32;
 var isShallow = (value, depth = 0) => !value || typeof value !== "object" || depth < DEPTH_MAX2 && Object.values(value).every((part) => isShallow(part, depth + 1));
 var isData = (value) => value && typeof value === "object" && !Array.isArray(value) && isShallow(value);
 function readData(parent) {
-  const text = parent?.getChildText("json", import_chunk_5ZNTCJZH.JSON_DATA);
+  const text = parent?.getChildText("json", import_chunk_NN3KIIYZ.JSON_DATA);
   try {
     const data = text && JSON.parse(text);
     return isData(data) ? data : void 0;
@@ -1425,8 +1463,8 @@ function readData(parent) {
 function elementsOf({ data, elements }) {
   if (data === void 0) return elements;
   if (!isData(data))
-    throw (0, import_chunk_5ZNTCJZH.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
-  const json = { name: "json", attrs: { xmlns: import_chunk_5ZNTCJZH.JSON_DATA }, children: [JSON.stringify(data)] };
+    throw (0, import_chunk_NN3KIIYZ.invalid)(`The data must be an object, nested at most ${DEPTH_MAX2} deep.`);
+  const json = { name: "json", attrs: { xmlns: import_chunk_NN3KIIYZ.JSON_DATA }, children: [JSON.stringify(data)] };
   return [...elements ?? [], json];
 }
 var MENTIONS_MAX = 100;
@@ -1441,7 +1479,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   return mentions.map(({ address, nickname, start, end }) => {
     const uri = `xmpp:${encodeURI(address ?? `${to}/${nickname}`).replace(/[?#]/g, encodeURIComponent)}`;
     return export_xml("reference", {
-      xmlns: import_chunk_5ZNTCJZH.REFERENCE,
+      xmlns: import_chunk_NN3KIIYZ.REFERENCE,
       type: "mention",
       uri,
       begin: offset(start),
@@ -1450,7 +1488,7 @@ function writeMentions({ to, text = "", mentions = [] }, quotation) {
   });
 }
 function readMentions(stanza, body, text, skipped) {
-  const references = stanza.getChildren("reference", import_chunk_5ZNTCJZH.REFERENCE).slice(0, MENTIONS_MAX);
+  const references = stanza.getChildren("reference", import_chunk_NN3KIIYZ.REFERENCE).slice(0, MENTIONS_MAX);
   const characters = references.length ? [...body] : [];
   const indexAt = (offset) => characters.slice(0, Number(offset)).join("").length - skipped;
   const mentions = [];
@@ -1520,15 +1558,15 @@ var EVENTS = (
 var STANDARD_NAMESPACE = /^(urn:(xmpp|ietf|eider):|jabber:|http:\/\/jabber\.org\/|eu\.siacs\.)/;
 function unwrap(stanza, account) {
   const { from = account } = stanza.attrs;
-  const carbon = stanza.getChild("sent", import_chunk_5ZNTCJZH.CARBONS) ?? stanza.getChild("received", import_chunk_5ZNTCJZH.CARBONS);
+  const carbon = stanza.getChild("sent", import_chunk_NN3KIIYZ.CARBONS) ?? stanza.getChild("received", import_chunk_NN3KIIYZ.CARBONS);
   if (carbon)
     return from === account ? carbon.getChild("forwarded")?.getChild("message") : void 0;
-  const items = stanza.getChild("event", import_chunk_5ZNTCJZH.EVENT)?.getChild("items");
-  if (items?.attrs.node === import_chunk_5ZNTCJZH.MUCSUB_MESSAGES) {
+  const items = stanza.getChild("event", import_chunk_NN3KIIYZ.EVENT)?.getChild("items");
+  if (items?.attrs.node === import_chunk_NN3KIIYZ.MUCSUB_MESSAGES) {
     const message = items.getChild("item")?.getChild("message");
     return message?.attrs.type === "groupchat" && bare(message.attrs.from ?? "") === from ? message : void 0;
   }
-  return stanza.is("message") && !stanza.getChild("result", import_chunk_5ZNTCJZH.MAM) ? stanza : void 0;
+  return stanza.is("message") && !stanza.getChild("result", import_chunk_NN3KIIYZ.MAM) ? stanza : void 0;
 }
 function readRecord(stanza, reader, archived) {
   const { account } = reader;
@@ -1540,20 +1578,20 @@ function readRecord(stanza, reader, archived) {
   if (isGroup ? !group : group && !resourceOf(peer)) return void 0;
   const conversation = group && !isGroup ? peer : bare(peer);
   const archive = isGroup ? conversation : account;
-  const stanzaId = stanza.getChildren("stanza-id", import_chunk_5ZNTCJZH.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
-  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_5ZNTCJZH.DELAY);
+  const stanzaId = stanza.getChildren("stanza-id", import_chunk_NN3KIIYZ.STANZA_ID).find(({ attrs }) => attrs.by === archive)?.attrs.id;
+  const delay = archived?.delay ?? stanza.getChild("delay", import_chunk_NN3KIIYZ.DELAY);
   const person = isOwn ? { author: OWN, sender: account } : { author: "peer", sender: conversation, isUnverified: !!group };
   return {
     conversation,
     isGroup,
     ids: {
       id,
-      origin: stanza.getChild("origin-id", import_chunk_5ZNTCJZH.STANZA_ID)?.attrs.id,
+      origin: stanza.getChild("origin-id", import_chunk_NN3KIIYZ.STANZA_ID)?.attrs.id,
       stanza: archived?.id ?? stanzaId
     },
     time: Date.parse(delay?.attrs.stamp ?? "") || storedTime(stanza, stanzaId) || reader.now(),
     ...group && isGroup ? group.authorOf(stanza, Boolean(archived)) : person,
-    ...stanza.getChild("automatic", import_chunk_5ZNTCJZH.CONVERSATIONS) && { isAutomatic: true },
+    ...stanza.getChild("automatic", import_chunk_NN3KIIYZ.CONVERSATIONS) && { isAutomatic: true },
     ...readPayload(stanza)
   };
 }
@@ -1562,21 +1600,21 @@ function storedTime(stanza, stanzaId) {
   const children = stanza.getChildElements();
   const place = children.findIndex((one) => one.is("stanza-id") && one.attrs.id === stanzaId);
   const next = place < 0 ? void 0 : children[place + 1];
-  if (!next?.is("stored", import_chunk_5ZNTCJZH.EIDER_MAM)) return void 0;
+  if (!next?.is("stored", import_chunk_NN3KIIYZ.EIDER_MAM)) return void 0;
   return new Date(Number(next.attrs.at)).getTime() || void 0;
 }
 function readPayload(stanza) {
   const { type, id = "" } = stanza.attrs;
   if (type === "error")
-    return { kind: "error", target: id, error: (0, import_chunk_5ZNTCJZH.reasonOf)((0, import_chunk_5ZNTCJZH.errorOf)(stanza.getChild("error"))) };
-  if (stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChild("invite")) return { kind: "other" };
+    return { kind: "error", target: id, error: (0, import_chunk_NN3KIIYZ.reasonOf)((0, import_chunk_NN3KIIYZ.errorOf)(stanza.getChild("error"))) };
+  if (stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChild("invite")) return { kind: "other" };
   const event = readEvent(stanza);
   if (event) return { kind: "event", ...event };
-  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_5ZNTCJZH.CONVERSATIONS))
+  if (isFromGroup(stanza) && stanza.getChild("history-changed", import_chunk_NN3KIIYZ.CONVERSATIONS))
     return { kind: "rewrite" };
-  const tombstone = stanza.getChild("retracted", import_chunk_5ZNTCJZH.RETRACT);
+  const tombstone = stanza.getChild("retracted", import_chunk_NN3KIIYZ.RETRACT);
   if (tombstone) {
-    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_5ZNTCJZH.MODERATE);
+    const isModerated = type === "groupchat" && tombstone.getChild("moderated", import_chunk_NN3KIIYZ.MODERATE);
     const reason = tombstone.getChildText("reason") ?? void 0;
     const retraction = tombstone.attrs.id;
     return {
@@ -1585,14 +1623,14 @@ function readPayload(stanza) {
       retracted: isModerated ? { by: "moderator", reason } : { by: "sender" }
     };
   }
-  const retract = stanza.getChild("retract", import_chunk_5ZNTCJZH.RETRACT);
+  const retract = stanza.getChild("retract", import_chunk_NN3KIIYZ.RETRACT);
   if (retract)
     return {
       kind: "retraction",
       target: retract.attrs.id ?? "",
       reason: retract.getChildText("reason") ?? void 0
     };
-  const reactions = stanza.getChild("reactions", import_chunk_5ZNTCJZH.REACTIONS);
+  const reactions = stanza.getChild("reactions", import_chunk_NN3KIIYZ.REACTIONS);
   if (reactions) {
     const emojis = new Set(
       reactions.getChildren("reaction").map((reaction) => reaction.text()).filter(Boolean)
@@ -1604,46 +1642,46 @@ function readPayload(stanza) {
     return {
       kind: "message",
       content,
-      target: stanza.getChild("replace", import_chunk_5ZNTCJZH.CORRECT)?.attrs.id
+      target: stanza.getChild("replace", import_chunk_NN3KIIYZ.CORRECT)?.attrs.id
     };
   const step = readCallStep(stanza);
   if (step) return step;
-  const read = stanza.getChild("displayed", import_chunk_5ZNTCJZH.MARKERS)?.attrs.id;
+  const read = stanza.getChild("displayed", import_chunk_NN3KIIYZ.MARKERS)?.attrs.id;
   if (read) return { kind: "read", target: read };
-  const delivered = stanza.getChild("received", import_chunk_5ZNTCJZH.RECEIPTS)?.attrs.id;
+  const delivered = stanza.getChild("received", import_chunk_NN3KIIYZ.RECEIPTS)?.attrs.id;
   if (delivered) return { kind: "delivered", target: delivered };
   return stanza.getChild("body") ? { kind: "message", content: { text: "", elements: [] } } : { kind: "other" };
 }
 var isFromGroup = ({ attrs }) => attrs.type === "groupchat" && !resourceOf(attrs.from ?? "");
 function readEvent(stanza) {
   if (!isFromGroup(stanza)) return void 0;
-  const renamedTo = stanza.getChild("renamed", import_chunk_5ZNTCJZH.EIDER_MEMBERSHIP)?.attrs.name;
+  const renamedTo = stanza.getChild("renamed", import_chunk_NN3KIIYZ.EIDER_MEMBERSHIP)?.attrs.name;
   if (renamedTo) return { renamedTo };
-  const { change, jid } = stanza.getChild("membership", import_chunk_5ZNTCJZH.EIDER_MEMBERSHIP)?.attrs ?? {};
+  const { change, jid } = stanza.getChild("membership", import_chunk_NN3KIIYZ.EIDER_MEMBERSHIP)?.attrs ?? {};
   const type = EVENTS.find((one) => one === change);
   return type && { event: { type, address: jid } };
 }
 function isAcceptance(stanza) {
   const { from = "", to = "" } = stanza.attrs;
   const isFromServer = !resourceOf(from) && domainOf(from) === domainOf(to);
-  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_5ZNTCJZH.EIDER_INVITATION));
+  return isFromServer && Boolean(stanza.getChild("accepted", import_chunk_NN3KIIYZ.EIDER_INVITATION));
 }
 var isEvent = ({ event, renamedTo }) => Boolean(event ?? renamedTo);
 function readContent(stanza) {
   const body = stanza.getChildText("body") ?? "";
-  const isOpenPgp = stanza.getChild("openpgp", import_chunk_5ZNTCJZH.OPENPGP) || stanza.getChild("x", import_chunk_5ZNTCJZH.OPENPGP_OLD);
-  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_5ZNTCJZH.ENCRYPTION)) {
+  const isOpenPgp = stanza.getChild("openpgp", import_chunk_NN3KIIYZ.OPENPGP) || stanza.getChild("x", import_chunk_NN3KIIYZ.OPENPGP_OLD);
+  if (isOpenPgp || stanza.getChild("encrypted")?.getChild("payload") || body && stanza.getChild("encryption", import_chunk_NN3KIIYZ.ENCRYPTION)) {
     return { text: "", elements: [], unsupported: "encrypted" };
   }
-  const isCall = stanza.getChild("propose", import_chunk_5ZNTCJZH.CALLS) || stanza.getChild("invite", import_chunk_5ZNTCJZH.CALL_INVITES);
+  const isCall = stanza.getChild("propose", import_chunk_NN3KIIYZ.CALLS) || stanza.getChild("invite", import_chunk_NN3KIIYZ.CALL_INVITES);
   if (isCall) return { text: "", elements: [], unsupported: "call", call: readProposal(stanza) };
-  const { jid, reason = "" } = stanza.getChild("x", import_chunk_5ZNTCJZH.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason = "" } = stanza.getChild("x", import_chunk_NN3KIIYZ.DIRECT_INVITATION)?.attrs ?? {};
   if (jid) return { text: body || reason, elements: [], invitesTo: bare(jid).toLowerCase() };
   if (isAcceptance(stanza)) return { text: body, elements: [], acceptsInvitation: true };
-  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_5ZNTCJZH.CLIENT)).map(toPlain);
+  const elements = stanza.getChildElements().filter((child) => !STANDARD_NAMESPACE.test(child.getNS() ?? import_chunk_NN3KIIYZ.CLIENT)).map(toPlain);
   const files = readFiles(stanza);
-  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_5ZNTCJZH.JSON_DATA);
-  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_5ZNTCJZH.HINTS))) return void 0;
+  const isOfApp = elements.length > 0 || stanza.getChild("json", import_chunk_NN3KIIYZ.JSON_DATA);
+  if (!body && !files.file && !(isOfApp && stanza.getChild("store", import_chunk_NN3KIIYZ.HINTS))) return void 0;
   const { text, reply } = splitReply(stanza, body);
   const shown = withoutLinks(stanza, text, files);
   return {
@@ -1654,15 +1692,15 @@ function readContent(stanza) {
     elements,
     mentions: readMentions(stanza, body, shown, body.length - text.length),
     sources: readSources(stanza),
-    captionOf: stanza.getChild("caption", import_chunk_5ZNTCJZH.EIDER_CLIENT)?.attrs.of,
-    isUnstyled: stanza.getChild("unstyled", import_chunk_5ZNTCJZH.STYLING) && true,
-    isForwarded: stanza.getChild("copy", import_chunk_5ZNTCJZH.EIDER_CLIENT) && true
+    captionOf: stanza.getChild("caption", import_chunk_NN3KIIYZ.EIDER_CLIENT)?.attrs.of,
+    isUnstyled: stanza.getChild("unstyled", import_chunk_NN3KIIYZ.STYLING) && true,
+    isForwarded: stanza.getChild("copy", import_chunk_NN3KIIYZ.EIDER_CLIENT) && true
   };
 }
 function splitReply(stanza, body) {
-  const { id, to } = stanza.getChild("reply", import_chunk_5ZNTCJZH.REPLY)?.attrs ?? {};
+  const { id, to } = stanza.getChild("reply", import_chunk_NN3KIIYZ.REPLY)?.attrs ?? {};
   if (!id) return { text: body };
-  const range = stanza.getChildren("fallback", import_chunk_5ZNTCJZH.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_5ZNTCJZH.REPLY)?.getChild("body")?.attrs;
+  const range = stanza.getChildren("fallback", import_chunk_NN3KIIYZ.FALLBACK).find(({ attrs }) => attrs.for === import_chunk_NN3KIIYZ.REPLY)?.getChild("body")?.attrs;
   const characters = [...body];
   const quotation = characters.splice(Number(range?.start), Number(range?.end) - Number(range?.start)).join("");
   return {
@@ -1676,21 +1714,21 @@ function compose(entry, isGroup) {
     "message",
     { to, id, type: isGroup ? "groupchat" : "chat" },
     payload(entry, isGroup),
-    resourceOf(to) && export_xml("x", { xmlns: import_chunk_5ZNTCJZH.MUC_USER }),
-    export_xml("origin-id", { xmlns: import_chunk_5ZNTCJZH.STANZA_ID, id }),
-    export_xml("store", { xmlns: import_chunk_5ZNTCJZH.HINTS })
+    resourceOf(to) && export_xml("x", { xmlns: import_chunk_NN3KIIYZ.MUC_USER }),
+    export_xml("origin-id", { xmlns: import_chunk_NN3KIIYZ.STANZA_ID, id }),
+    export_xml("store", { xmlns: import_chunk_NN3KIIYZ.HINTS })
   );
 }
 function payload(entry, isGroup) {
   const { text, url, reply, elements, replaces, retracts, reactions, captionOf, isForwarded } = entry;
   if (reactions) {
     const emojis = reactions.emojis.map((emoji) => export_xml("reaction", {}, emoji));
-    return export_xml("reactions", { xmlns: import_chunk_5ZNTCJZH.REACTIONS, id: reactions.id }, emojis);
+    return export_xml("reactions", { xmlns: import_chunk_NN3KIIYZ.REACTIONS, id: reactions.id }, emojis);
   }
   if (retracts) {
     return [
-      export_xml("retract", { xmlns: import_chunk_5ZNTCJZH.RETRACT, id: retracts }),
-      export_xml("fallback", { xmlns: import_chunk_5ZNTCJZH.FALLBACK, for: import_chunk_5ZNTCJZH.RETRACT }),
+      export_xml("retract", { xmlns: import_chunk_NN3KIIYZ.RETRACT, id: retracts }),
+      export_xml("fallback", { xmlns: import_chunk_NN3KIIYZ.FALLBACK, for: import_chunk_NN3KIIYZ.RETRACT }),
       export_xml("body", {}, "A message was deleted.")
     ];
   }
@@ -1700,21 +1738,21 @@ function payload(entry, isGroup) {
   return [
     body && export_xml("body", {}, body),
     url && writeFile(url, entry.file),
-    reply && export_xml("reply", { xmlns: import_chunk_5ZNTCJZH.REPLY, id: reply.id, to: reply.to }),
+    reply && export_xml("reply", { xmlns: import_chunk_NN3KIIYZ.REPLY, id: reply.id, to: reply.to }),
     quotation && export_xml(
       "fallback",
-      { xmlns: import_chunk_5ZNTCJZH.FALLBACK, for: import_chunk_5ZNTCJZH.REPLY },
+      { xmlns: import_chunk_NN3KIIYZ.FALLBACK, for: import_chunk_NN3KIIYZ.REPLY },
       export_xml("body", { start: 0, end: [...quotation].length })
     ),
     writeMentions(entry, quotation),
-    captionOf && export_xml("caption", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT, of: captionOf }),
-    isForwarded && export_xml("copy", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }),
-    replaces && export_xml("replace", { xmlns: import_chunk_5ZNTCJZH.CORRECT, id: replaces }),
+    captionOf && export_xml("caption", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT, of: captionOf }),
+    isForwarded && export_xml("copy", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }),
+    replaces && export_xml("replace", { xmlns: import_chunk_NN3KIIYZ.CORRECT, id: replaces }),
     !isGroup && [
-      export_xml("request", { xmlns: import_chunk_5ZNTCJZH.RECEIPTS }),
-      export_xml("markable", { xmlns: import_chunk_5ZNTCJZH.MARKERS })
+      export_xml("request", { xmlns: import_chunk_NN3KIIYZ.RECEIPTS }),
+      export_xml("markable", { xmlns: import_chunk_NN3KIIYZ.MARKERS })
     ],
-    export_xml("active", { xmlns: import_chunk_5ZNTCJZH.CHAT_STATES }),
+    export_xml("active", { xmlns: import_chunk_NN3KIIYZ.CHAT_STATES }),
     elements?.map((element) => fromPlain(element))
   ];
 }

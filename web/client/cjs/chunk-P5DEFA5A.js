@@ -16,18 +16,18 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_F6EC7EHZ_exports = {};
-__export(chunk_F6EC7EHZ_exports, {
+var chunk_P5DEFA5A_exports = {};
+__export(chunk_P5DEFA5A_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_F6EC7EHZ_exports);
-var import_chunk_DITDNYCI = require("./chunk-DITDNYCI.js");
-var import_chunk_EU2TAQKI = require("./chunk-EU2TAQKI.js");
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+module.exports = __toCommonJS(chunk_P5DEFA5A_exports);
+var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
+var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var stores = /* @__PURE__ */ new WeakSet();
 var isInMemory = (store) => !store || stores.has(store);
 function memoryStore() {
@@ -54,17 +54,17 @@ var Draft = class {
   constructor(session, address) {
     this.#session = session;
     this.#address = address;
-    const stored = (0, import_chunk_NBNIUYZZ.derive)(session.storage.drafts, (all) => {
+    const stored = (0, import_chunk_LDSE47Y2.derive)(session.storage.drafts, (all) => {
       const draft = all.find((one) => one.conversation === address);
       return { text: draft?.text ?? "", mentions: draft?.mentions ?? [] };
     });
-    this.#content = new import_chunk_NBNIUYZZ.Value(stored.get());
-    this.mentions = (0, import_chunk_NBNIUYZZ.derive)(this.#content, ({ mentions }) => mentions);
-    this.text = (0, import_chunk_NBNIUYZZ.derive)(this.#content, ({ text }) => text);
+    this.#content = new import_chunk_LDSE47Y2.Value(stored.get());
+    this.mentions = (0, import_chunk_LDSE47Y2.derive)(this.#content, ({ mentions }) => mentions);
+    this.text = (0, import_chunk_LDSE47Y2.derive)(this.#content, ({ text }) => text);
     stored.subscribe((content) => this.#writes > 0 || this.#content.set(content));
   }
   /** @param {string} text @param {readonly Mention[]} mentions */
-  async set(text, mentions = (0, import_chunk_NBNIUYZZ.keepMentions)(this.#content.get(), text)) {
+  async set(text, mentions = (0, import_chunk_LDSE47Y2.keepMentions)(this.#content.get(), text)) {
     this.#session.assertRunning();
     this.#content.set({ text, mentions });
     this.#waiting ??= this.#write();
@@ -117,8 +117,8 @@ function withReaders(all) {
     const { message, author } = folded;
     const readBy = lists.get(author) ?? [...readers].flatMap(([one, reader]) => one === author ? [] : reader);
     lists.set(author, readBy);
-    if (readBy.length === 0 || (0, import_chunk_NBNIUYZZ.isEvent)(message) || !isSent(message)) return message;
-    if (!folded.asRead || !(0, import_chunk_NBNIUYZZ.isEqual)(folded.asRead.readBy, readBy))
+    if (readBy.length === 0 || (0, import_chunk_LDSE47Y2.isEvent)(message) || !isSent(message)) return message;
+    if (!folded.asRead || !(0, import_chunk_LDSE47Y2.isEqual)(folded.asRead.readBy, readBy))
       folded.asRead = { ...message, readBy };
     return folded.asRead;
   });
@@ -139,8 +139,8 @@ function foldEach(records, hasOlder) {
     if (record.kind === "retraction") retract(index, record);
     if (record.kind === "reactions") react(index, record);
     if (record.kind === "read" && record.isGroup) addReader(index, record);
-    if (record.isGroup || record.author === import_chunk_NBNIUYZZ.OWN || !("target" in record)) continue;
-    const own = index.sentBy(import_chunk_NBNIUYZZ.OWN, record.target);
+    if (record.isGroup || record.author === import_chunk_LDSE47Y2.OWN || !("target" in record)) continue;
+    const own = index.sentBy(import_chunk_LDSE47Y2.OWN, record.target);
     if (!own || own.record.unsent) continue;
     if (record.kind === "read") own.hasReadMarker = true;
     if (record.kind === "delivered") own.state = "delivered";
@@ -170,7 +170,7 @@ function withCallOutcomes(items, records) {
     const { content, record } = item;
     if (!content?.call) return true;
     const { id } = content.call;
-    const call = (0, import_chunk_NBNIUYZZ.withOutcome)(
+    const call = (0, import_chunk_LDSE47Y2.withOutcome)(
       content.call,
       record,
       steps.filter(({ target }) => target === id)
@@ -261,7 +261,7 @@ var Index = class {
   referredToBy(record, id) {
     const earlier = this.#earlierTargets.get(record);
     if (earlier) return earlier;
-    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_NBNIUYZZ.OWN, id) ?? this.sentBy("peer", id);
+    return record.isGroup ? this.#byStanzaId.get(id) : this.sentBy(import_chunk_LDSE47Y2.OWN, id) ?? this.sentBy("peer", id);
   }
 };
 function noteChange(item, { unsent }, kind) {
@@ -292,7 +292,7 @@ function addMessage(index, record, hasOlder) {
 function addSources(index, item, record) {
   const { sources } = record.content;
   if (item.content && sources)
-    item.content = { ...item.content, ...(0, import_chunk_NBNIUYZZ.withSources)(item.content, sources) };
+    item.content = { ...item.content, ...(0, import_chunk_LDSE47Y2.withSources)(item.content, sources) };
   item.sourceId ??= record.ids.stanza;
   index.addVersion(item, record);
 }
@@ -307,7 +307,7 @@ function retract(index, record) {
   if (!item && !record.isUnverified && !record.unsent?.error)
     index.retractedElsewhere.add(record.target);
   if (!item || record.isUnverified || !noteChange(item, record, "retraction")) return;
-  if (record.author === import_chunk_NBNIUYZZ.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
+  if (record.author === import_chunk_LDSE47Y2.ROOM) item.retracted ??= { by: "moderator", reason: record.reason };
   else if (record.author === item.record.author) item.retracted ??= { by: "sender" };
 }
 function react(index, record) {
@@ -322,7 +322,7 @@ function react(index, record) {
 function addReader(index, record) {
   const { author, sender, nickname } = record;
   const item = index.referredToBy(record, record.target);
-  if (!item || author === import_chunk_NBNIUYZZ.OWN || author === import_chunk_NBNIUYZZ.ROOM) return;
+  if (!item || author === import_chunk_LDSE47Y2.OWN || author === import_chunk_LDSE47Y2.ROOM) return;
   item.readers ??= /* @__PURE__ */ new Map();
   item.readers.set(author, { address: sender, nickname });
 }
@@ -339,7 +339,7 @@ function summariseReactions({ reactions }) {
       };
       summary.senders.push(person.nickname ?? person.address ?? "");
       summary.people.push(person);
-      summary.isOwn ||= author === import_chunk_NBNIUYZZ.OWN;
+      summary.isOwn ||= author === import_chunk_LDSE47Y2.OWN;
       summaries.set(emoji, summary);
     }
   }
@@ -380,7 +380,7 @@ function toMessage(item, index) {
   } = content ?? {};
   const moreFiles = content?.moreFiles?.filter(({ url }) => url);
   const captioned = index.sentBy(record.author, content?.captionOf);
-  const isOwn = record.author === import_chunk_NBNIUYZZ.OWN;
+  const isOwn = record.author === import_chunk_LDSE47Y2.OWN;
   return {
     key: keyOf(record),
     conversation,
@@ -415,9 +415,9 @@ function toMessage(item, index) {
   };
 }
 function readReaction(entry, isGroup) {
-  const reaction = entry?.getChild("reaction", import_chunk_5ZNTCJZH.CONVERSATIONS);
+  const reaction = entry?.getChild("reaction", import_chunk_NN3KIIYZ.CONVERSATIONS);
   const { id = "", from = "", jid } = reaction?.attrs ?? {};
-  const author = isGroup ? { nickname: (0, import_chunk_NBNIUYZZ.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_NBNIUYZZ.bare)(from) };
+  const author = isGroup ? { nickname: (0, import_chunk_LDSE47Y2.resourceOf)(from), sender: jid } : { sender: (0, import_chunk_LDSE47Y2.bare)(from) };
   return reaction && {
     id,
     ...author,
@@ -428,7 +428,7 @@ function findReaction(records, messages) {
   const replaced = /* @__PURE__ */ new Set();
   for (const record of [...records].reverse()) {
     if (record.kind === "message" && !record.target) return void 0;
-    if (record.kind !== "reactions" || record.author === import_chunk_NBNIUYZZ.OWN) continue;
+    if (record.kind !== "reactions" || record.author === import_chunk_LDSE47Y2.OWN) continue;
     const { author, target, emojis, ids, isGroup, nickname, sender } = record;
     const message = messages.find((one) => Object.values(one.ids).includes(target));
     const isCurrent = emojis.length > 0 && !replaced.has(`${author} ${target}`);
@@ -450,18 +450,18 @@ function readFlags(state) {
     /** @type {const} */
     ["pinned", "muted", "archived"]
   ) {
-    if (attrs[name]) flags[name] = (0, import_chunk_NBNIUYZZ.isTrue)(attrs[name]);
+    if (attrs[name]) flags[name] = (0, import_chunk_LDSE47Y2.isTrue)(attrs[name]);
   }
   if (attrs.muted) flags.mutedUntil = Date.parse(attrs["muted-until"] ?? "") || void 0;
-  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_NBNIUYZZ.isTrue)(attrs["mentions-only"]);
-  if (attrs.read) flags.markedUnread = !(0, import_chunk_NBNIUYZZ.isTrue)(attrs.read);
+  if (attrs["mentions-only"]) flags.mentionsOnly = (0, import_chunk_LDSE47Y2.isTrue)(attrs["mentions-only"]);
+  if (attrs.read) flags.markedUnread = !(0, import_chunk_LDSE47Y2.isTrue)(attrs.read);
   return flags;
 }
 function changeRequest(jid, flags) {
   const { pinned, muted, mutedUntil, mentionsOnly, archived, markedUnread, deleted } = flags;
   const read = markedUnread === void 0 ? void 0 : !markedUnread;
-  return (0, import_chunk_NBNIUYZZ.export_xml)("conversation", {
-    xmlns: import_chunk_5ZNTCJZH.CONVERSATIONS,
+  return (0, import_chunk_LDSE47Y2.export_xml)("conversation", {
+    xmlns: import_chunk_NN3KIIYZ.CONVERSATIONS,
     groups: "all",
     jid,
     pinned,
@@ -475,7 +475,7 @@ function changeRequest(jid, flags) {
   });
 }
 async function readMuted(session, connection) {
-  const list = await session.cache.get(connection, (0, import_chunk_NBNIUYZZ.export_xml)("mute", { xmlns: import_chunk_5ZNTCJZH.EIDER_PUSH })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const list = await session.cache.get(connection, (0, import_chunk_LDSE47Y2.export_xml)("mute", { xmlns: import_chunk_NN3KIIYZ.EIDER_PUSH })).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   return new Map(
     list?.getChildren("chat").map(({ attrs: { jid = "", until: until2 = "" } }) => [
       jid,
@@ -484,21 +484,21 @@ async function readMuted(session, connection) {
   );
 }
 async function inboxPage(connection, { after, addresses = [] } = {}) {
-  const paging = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const paging = (0, import_chunk_LDSE47Y2.export_xml)(
     "set",
-    { xmlns: import_chunk_5ZNTCJZH.RSM },
-    (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, `${PAGE_ENTRIES}`),
-    after && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after)
+    { xmlns: import_chunk_NN3KIIYZ.RSM },
+    (0, import_chunk_LDSE47Y2.export_xml)("max", {}, `${PAGE_ENTRIES}`),
+    after && (0, import_chunk_LDSE47Y2.export_xml)("after", {}, after)
   );
-  const items = addresses.map((jid) => (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid }));
+  const items = addresses.map((jid) => (0, import_chunk_LDSE47Y2.export_xml)("item", { jid }));
   const totals = items.length > 0 ? "false" : void 0;
-  const request = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const request = (0, import_chunk_LDSE47Y2.export_xml)(
     "inbox",
-    { xmlns: import_chunk_5ZNTCJZH.INBOX },
-    (0, import_chunk_NBNIUYZZ.export_xml)("select", { xmlns: import_chunk_5ZNTCJZH.CONVERSATIONS, groups: "all", totals }, items),
+    { xmlns: import_chunk_NN3KIIYZ.INBOX },
+    (0, import_chunk_LDSE47Y2.export_xml)("select", { xmlns: import_chunk_NN3KIIYZ.CONVERSATIONS, groups: "all", totals }, items),
     paging
   );
-  const { results, fin } = await (0, import_chunk_EU2TAQKI.collect)(connection, "get", connection.account, () => request);
+  const { results, fin } = await (0, import_chunk_IQNVZRS3.collect)(connection, "get", connection.account, () => request);
   return {
     results,
     isComplete: fin?.attrs.complete !== "false",
@@ -508,13 +508,13 @@ async function inboxPage(connection, { after, addresses = [] } = {}) {
   };
 }
 async function readLatest(result, groups) {
-  const row = (0, import_chunk_EU2TAQKI.readRow)(result, groups);
+  const row = (0, import_chunk_IQNVZRS3.readRow)(result, groups);
   try {
-    const [{ record }] = await (0, import_chunk_EU2TAQKI.decryptRows)(groups.cipher, [row], "list");
+    const [{ record }] = await (0, import_chunk_IQNVZRS3.decryptRows)(groups.cipher, [row], "list");
     return record;
   } catch (error) {
-    if (error instanceof import_chunk_5ZNTCJZH.ChatError) throw error;
-    (0, import_chunk_5ZNTCJZH.logUnexpected)(error);
+    if (error instanceof import_chunk_NN3KIIYZ.ChatError) throw error;
+    (0, import_chunk_NN3KIIYZ.logUnexpected)(error);
     return row.record;
   }
 }
@@ -523,26 +523,26 @@ function readGroup(group, state) {
   return {
     subscribedAs: nick,
     isAddedByOperator: group.attrs["added-by"] === "operator",
-    isPublic: (0, import_chunk_NBNIUYZZ.isTrue)(open),
-    showsAddresses: !(0, import_chunk_NBNIUYZZ.isTrue)(anonymous),
-    hasArchive: !(0, import_chunk_NBNIUYZZ.isTrue)(unarchived),
-    isDeleted: (0, import_chunk_NBNIUYZZ.isTrue)(state?.attrs.deleted),
-    data: (0, import_chunk_NBNIUYZZ.readData)(group)
+    isPublic: (0, import_chunk_LDSE47Y2.isTrue)(open),
+    showsAddresses: !(0, import_chunk_LDSE47Y2.isTrue)(anonymous),
+    hasArchive: !(0, import_chunk_LDSE47Y2.isTrue)(unarchived),
+    isDeleted: (0, import_chunk_LDSE47Y2.isTrue)(state?.attrs.deleted),
+    data: (0, import_chunk_LDSE47Y2.readData)(group)
   };
 }
 async function readEntries(connection, { results }, groups) {
   await groups.noteList(connection, true);
   const entries = /* @__PURE__ */ new Map();
   for (const result of results) {
-    const entry = result.getChild("entry", import_chunk_5ZNTCJZH.INBOX);
+    const entry = result.getChild("entry", import_chunk_NN3KIIYZ.INBOX);
     const address = entry?.attrs.jid ?? "";
-    const state = entry?.getChild("conversation", import_chunk_5ZNTCJZH.CONVERSATIONS);
+    const state = entry?.getChild("conversation", import_chunk_NN3KIIYZ.CONVERSATIONS);
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
-    const group = entry?.getChild("group", import_chunk_5ZNTCJZH.CONVERSATIONS);
-    const version = entry?.getChild("version", import_chunk_5ZNTCJZH.CONVERSATIONS);
+    const group = entry?.getChild("group", import_chunk_NN3KIIYZ.CONVERSATIONS);
+    const version = entry?.getChild("version", import_chunk_NN3KIIYZ.CONVERSATIONS);
     const isGroup = Boolean(group) || message?.attrs.type === "groupchat";
     if (isGroup) groups.get(address);
-    const latest = (0, import_chunk_NBNIUYZZ.withListedOutcome)(await readLatest(result, groups), state?.attrs.call);
+    const latest = (0, import_chunk_LDSE47Y2.withListedOutcome)(await readLatest(result, groups), state?.attrs.call);
     const fields = {
       ...readFlags(state),
       version: version?.text(),
@@ -551,10 +551,10 @@ async function readEntries(connection, { results }, groups) {
       pictureUrl: state?.attrs.picture,
       isGroup,
       group: group && readGroup(group, state),
-      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChild("invite")),
-      left: (0, import_chunk_NBNIUYZZ.isTrue)(state?.attrs.left),
+      isInvitation: message?.attrs.from === address && Boolean(message.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChild("invite")),
+      left: (0, import_chunk_LDSE47Y2.isTrue)(state?.attrs.left),
       isAddedByUser: state?.attrs["added-by"] === "user" || void 0,
-      mentioned: (0, import_chunk_NBNIUYZZ.isTrue)(state?.attrs.mentioned) || void 0,
+      mentioned: (0, import_chunk_LDSE47Y2.isTrue)(state?.attrs.mentioned) || void 0,
       reaction: readReaction(entry, isGroup),
       unread: Number(entry?.attrs.unread) || 0,
       latest
@@ -583,7 +583,7 @@ async function changeFlags(parts, address, change) {
   try {
     await connection.request("set", changeRequest(address, change));
   } catch (error) {
-    if (!group?.bookmark || !(error instanceof import_chunk_5ZNTCJZH.ChatError) || error.code !== "item-not-found")
+    if (!group?.bookmark || !(error instanceof import_chunk_NN3KIIYZ.ChatError) || error.code !== "item-not-found")
       throw error;
     isListed = false;
     const pinned = change.deleted ? false : change.pinned;
@@ -601,8 +601,8 @@ async function changeFlags(parts, address, change) {
 async function marksFor({ groups, unlisted }, connection, group, { archived, markedUnread, deleted, row: checked }) {
   const last = unlisted.lastId(group.address);
   if (deleted) {
-    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, group.address);
-    const row = checked ?? (await archive.page({ before: "", max: 1 }).catch(import_chunk_5ZNTCJZH.ignoreRefusal))?.rows[0];
+    const archive = new import_chunk_IQNVZRS3.Archive(connection, groups, group.address);
+    const row = checked ?? (await archive.page({ before: "", max: 1 }).catch(import_chunk_NN3KIIYZ.ignoreRefusal))?.rows[0];
     const unarchived = group.hasArchive ? {} : { deleted: last };
     const end = row ? { deleted: row.id, "deleted-at": String(row.record?.time ?? 0) } : unarchived;
     return { archived: void 0, unread: void 0, ...end };
@@ -613,23 +613,23 @@ async function marksFor({ groups, unlisted }, connection, group, { archived, mar
   };
 }
 async function storeMarks({ groups }, connection, { address }, changed) {
-  const stored = (await (0, import_chunk_DITDNYCI.readPrivate)(connection, import_chunk_5ZNTCJZH.BOOKMARKS, address))?.getChild(
+  const stored = (await (0, import_chunk_LDSE47Y2.readPrivate)(connection, import_chunk_NN3KIIYZ.BOOKMARKS, address))?.getChild(
     "conference",
-    import_chunk_5ZNTCJZH.BOOKMARKS
+    import_chunk_NN3KIIYZ.BOOKMARKS
   );
   if (!stored) return;
   const extensions = stored.getChild("extensions");
-  const old = extensions?.getChild("marks", import_chunk_5ZNTCJZH.EIDER_CLIENT);
-  const marks = (0, import_chunk_NBNIUYZZ.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT });
+  const old = extensions?.getChild("marks", import_chunk_NN3KIIYZ.EIDER_CLIENT);
+  const marks = (0, import_chunk_LDSE47Y2.export_xml)("marks", { ...old?.attrs, ...changed, xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT });
   const otherExtensions = extensions?.getChildElements().filter((child) => child !== old);
   const settings = stored.getChildElements().filter((child) => child !== extensions);
-  const bookmark = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const bookmark = (0, import_chunk_LDSE47Y2.export_xml)(
     "conference",
     stored.attrs,
     settings,
-    (0, import_chunk_NBNIUYZZ.export_xml)("extensions", {}, otherExtensions, marks)
+    (0, import_chunk_LDSE47Y2.export_xml)("extensions", {}, otherExtensions, marks)
   );
-  await (0, import_chunk_DITDNYCI.publishPrivate)(connection, import_chunk_5ZNTCJZH.BOOKMARKS, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: address }, bookmark));
+  await (0, import_chunk_LDSE47Y2.publishPrivate)(connection, import_chunk_NN3KIIYZ.BOOKMARKS, (0, import_chunk_LDSE47Y2.export_xml)("item", { id: address }, bookmark));
   groups.setBookmark(address, bookmark);
 }
 var ROWS_MAX = 1e3;
@@ -637,7 +637,7 @@ async function deletePrivate(parts, group, known2, askedAt) {
   const { session, groups } = parts;
   if (!groups.find(group)) return;
   const connection = await session.connected();
-  const archived = await (0, import_chunk_EU2TAQKI.privatePeers)(connection, groups, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const archived = await (0, import_chunk_IQNVZRS3.privatePeers)(connection, groups, group).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   for (const address of /* @__PURE__ */ new Set([...known2.keys(), ...archived ?? []])) {
     const seen = known2.get(address);
     await deleteSeen(parts, address, seen ?? [], seen ? void 0 : askedAt).catch((error) => {
@@ -650,28 +650,28 @@ async function deleteSeen(parts, address, seen, seenUntil) {
   const since = seenUntil ?? (entries.all ? -Infinity : session.clock.now());
   const keys = new Set(seen.map(({ key }) => key));
   const ids = new Set(seen.flatMap((message) => message.ids.stanza ?? []));
-  const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_NBNIUYZZ.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
+  const isNew = (message) => message && message.time > since && !(message.retracted || (0, import_chunk_LDSE47Y2.isEvent)(message)) && !(keys.has(message.key) || ids.has(message.ids.stanza ?? ""));
   const connection = await session.connected();
   const { later, seen: last, row } = await archivedAfter(parts, connection, address, ids, since);
   if (connection.error) throw connection.error;
   if ([...later, unlisted.summary(address).latest].some(isNew))
-    throw new import_chunk_5ZNTCJZH.ChatError("conflict", "A new message has arrived, so nothing was deleted.");
+    throw new import_chunk_NN3KIIYZ.ChatError("conflict", "A new message has arrived, so nothing was deleted.");
   await changeFlags(parts, address, { deleted: true, seen: last, row });
 }
 async function archivedAfter({ groups }, connection, address, ids, since) {
   const group = groups.find(address);
   if (!group || group.isLocal) {
-    const page = await inboxPage(connection, { addresses: [address] }).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
-    const result = page?.results[0]?.getChild("result", import_chunk_5ZNTCJZH.MAM);
+    const page = await inboxPage(connection, { addresses: [address] }).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
+    const result = page?.results[0]?.getChild("result", import_chunk_NN3KIIYZ.MAM);
     const seen2 = result && (result.attrs.id ?? "");
     if (seen2 === "" || seen2 && ids.has(seen2)) return { later: [], seen: seen2 };
   }
   if (group?.membership === "removed") return { later: [] };
-  const found = await new import_chunk_EU2TAQKI.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const found = await new import_chunk_IQNVZRS3.Archive(connection, groups, address).backTo(({ id, record }) => ids.has(id) || Number(record?.time) <= since, ROWS_MAX).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   if (!found) return { later: [] };
   const row = found.rows.at(-1);
   const seen = group?.isLocal === false ? void 0 : row?.id ?? "";
-  return { later: fold((0, import_chunk_EU2TAQKI.recordsOf)(found.rows), { hasOlder: true }), seen, row };
+  return { later: fold((0, import_chunk_IQNVZRS3.recordsOf)(found.rows), { hasOlder: true }), seen, row };
 }
 var CLOCK_ERROR_MS = 1e4;
 function furthest(message, known2, isPosition) {
@@ -683,9 +683,9 @@ function furthest(message, known2, isPosition) {
 }
 function readUpTo(message, timeline, unread) {
   if (!timeline)
-    return (0, import_chunk_NBNIUYZZ.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
+    return (0, import_chunk_LDSE47Y2.isEvent)(message) || message.unsupported === "encrypted" && !message.isOwn ? [] : [message];
   const end = timeline.findIndex(({ key }) => key === message.key) + 1;
-  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_NBNIUYZZ.isEvent)(one));
+  const messages = timeline.slice(0, end).filter((one) => !(0, import_chunk_LDSE47Y2.isEvent)(one));
   const start = messages.map((one) => !one.isOwn && isReadable(one)).lastIndexOf(true);
   const skipped = messages.slice(start + 1).filter(({ isOwn }) => !isOwn).length;
   if (skipped === 0) return start < 0 ? messages.slice(-1) : messages.slice(start);
@@ -704,9 +704,9 @@ async function laterChanges(archive, records, last) {
     const versions = remaining.splice(0, MESSAGES_PER_QUERY);
     for (let pages = 0, after = last; pages < PAGES_MAX; pages++) {
       const ids = new Set(versions.flatMap(idsOf));
-      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      const page = await archive.page({ after, max: 250, changesOf: [...ids].slice(0, IDS_MAX) }).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
       if (!page) return changes;
-      const found = (0, import_chunk_EU2TAQKI.recordsOf)(page.rows);
+      const found = (0, import_chunk_IQNVZRS3.recordsOf)(page.rows);
       changes.push(...found);
       if (page.isComplete) break;
       versions.push(...found.filter(isMessage));
@@ -824,7 +824,7 @@ var hasFile = (record) => record.kind === "message" && Boolean(record.content.fi
 var concernsFiles = (record) => record.kind === "retraction" || record.kind === "message" && Boolean(record.content.file || record.content.captionOf || record.target);
 var noChanges = () => ({ records: [], covered: /* @__PURE__ */ new Set() });
 var Timeline = class {
-  #state = new import_chunk_NBNIUYZZ.Value(
+  #state = new import_chunk_LDSE47Y2.Value(
     /** @type {api.TimelineState} */
     {
       messages: [],
@@ -856,7 +856,7 @@ var Timeline = class {
   /** @type {Omit<api.TimelineState, 'messages'>} */
   #window = { isLoading: true, hasOlder: false, hasNewer: false };
   #folder = new Folder();
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   #sync;
   /** Most changes of the outbox do not affect this timeline, and keep these objects. */
   #unsent;
@@ -875,11 +875,11 @@ var Timeline = class {
     this.#showsEvents = events;
     this.#showsRenames = renames;
     this.#onlyFiles = onlyFiles;
-    this.#sync = new import_chunk_5ZNTCJZH.Job(
+    this.#sync = new import_chunk_NN3KIIYZ.Job(
       session,
       (connection) => this.#inTurn(() => this.#synchronise(connection))
     );
-    this.#unsent = new import_chunk_NBNIUYZZ.Value(outbox.records(address));
+    this.#unsent = new import_chunk_LDSE47Y2.Value(outbox.records(address));
     this.#subscriptions = [
       onClose,
       session.online.on(() => this.#sync.schedule()),
@@ -950,9 +950,9 @@ var Timeline = class {
   async #archive(connection) {
     const group = this.#parts.groups.find(this.#address);
     if (group?.isGone && group.membership === "removed")
-      throw new import_chunk_5ZNTCJZH.ChatError("gone", "The group has been deleted.");
-    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
-    return new import_chunk_EU2TAQKI.Archive(connection, this.#parts.groups, this.#address, {
+      throw new import_chunk_NN3KIIYZ.ChatError("gone", "The group has been deleted.");
+    if (group?.membership !== "removed") await group?.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
+    return new import_chunk_IQNVZRS3.Archive(connection, this.#parts.groups, this.#address, {
       onlyFiles: this.#onlyFiles,
       withReaders: true
     });
@@ -971,8 +971,8 @@ var Timeline = class {
       await this.#loadChanges(archive);
       this.#window.error = void 0;
     } catch (error) {
-      (0, import_chunk_5ZNTCJZH.ignoreRefusal)(error);
-      this.#window.error = (0, import_chunk_5ZNTCJZH.reasonOf)(error);
+      (0, import_chunk_NN3KIIYZ.ignoreRefusal)(error);
+      this.#window.error = (0, import_chunk_NN3KIIYZ.reasonOf)(error);
     }
     this.#window.isLoading = false;
     this.#publish();
@@ -984,7 +984,7 @@ var Timeline = class {
   async #mayHaveChanged(archive) {
     const [first, second] = this.#rows;
     if (!second || this.#window.hasNewer) return Boolean(first) && this.#window.hasNewer;
-    const page = await archive.page({ before: second.id, max: 1 }).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const page = await archive.page({ before: second.id, max: 1 }).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     return page?.rows[0]?.id !== first.id;
   }
   /** Reads the rows again, and shows the old ones meanwhile. @param {Archive} archive */
@@ -1006,7 +1006,7 @@ var Timeline = class {
       this.#live.splice(0, covered);
       this.#later = noChanges();
     } catch (error) {
-      if (hasNewer && (0, import_chunk_5ZNTCJZH.reasonOf)(error).code === "item-not-found")
+      if (hasNewer && (0, import_chunk_NN3KIIYZ.reasonOf)(error).code === "item-not-found")
         return this.#jumpToEnd(archive);
       this.#isOutdated = true;
       throw error;
@@ -1078,11 +1078,11 @@ var Timeline = class {
   /** @param {Archive} archive @param {'hasOlder' | 'hasNewer'} side */
   async #extend(archive, side) {
     const isOlder = side === "hasOlder";
-    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_EU2TAQKI.recordsOf)(this.#rows).some(import_chunk_NBNIUYZZ.isWritten);
-    for (let pages = 0, messages = 0; pages < import_chunk_EU2TAQKI.STEP_PAGES_MAX && !isEnough(messages); pages++) {
+    const isEnough = (messages) => messages >= STEP_MESSAGES && (0, import_chunk_IQNVZRS3.recordsOf)(this.#rows).some(import_chunk_LDSE47Y2.isWritten);
+    for (let pages = 0, messages = 0; pages < import_chunk_IQNVZRS3.STEP_PAGES_MAX && !isEnough(messages); pages++) {
       const query = isOlder ? { before: this.#rows[0]?.id ?? "", asksAboutHidden: true } : { after: this.#rows.at(-1)?.id };
       const isFirst = this.#rows.length === 0 && this.#parts.groups.find(this.#address);
-      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_EU2TAQKI.PAGE_ROWS : import_chunk_EU2TAQKI.PAGE_ROWS_MAX;
+      const max = isFirst ? FIRST_GROUP_ROWS : pages < 2 ? import_chunk_IQNVZRS3.PAGE_ROWS : import_chunk_IQNVZRS3.PAGE_ROWS_MAX;
       const page = await archive.page({ ...query, max });
       const { rows, readers, isComplete, hiddenHistory } = page;
       if (isOlder && (hiddenHistory || this.#window.hiddenHistory))
@@ -1092,7 +1092,7 @@ var Timeline = class {
       this.#rows = isOlder ? [...rows, ...this.#rows] : [...this.#rows, ...rows];
       this.#window[side] = !isComplete;
       if (isComplete) return;
-      messages += (0, import_chunk_EU2TAQKI.recordsOf)(rows).filter(
+      messages += (0, import_chunk_IQNVZRS3.recordsOf)(rows).filter(
         (record) => this.#onlyFiles ? hasFile(record) : record.kind === "message" && !record.target
       ).length;
     }
@@ -1100,7 +1100,7 @@ var Timeline = class {
   /** @param {Row[]} rows */
   #noteMissed(rows) {
     const live = new Set(this.#live.map((record) => record.ids.stanza));
-    this.#parts.feed.noteMissed((0, import_chunk_EU2TAQKI.recordsOf)(rows.filter((row) => !live.has(row.id))));
+    this.#parts.feed.noteMissed((0, import_chunk_IQNVZRS3.recordsOf)(rows.filter((row) => !live.has(row.id))));
   }
   /** @param {Archive} archive */
   async #loadChanges(archive) {
@@ -1108,15 +1108,15 @@ var Timeline = class {
       return;
     const { records, covered } = this.#later;
     const rows = this.#rows.filter((row) => !covered.has(row));
-    records.push(...await laterChanges(archive, (0, import_chunk_EU2TAQKI.recordsOf)(rows), this.#rows.at(-1)?.id));
+    records.push(...await laterChanges(archive, (0, import_chunk_IQNVZRS3.recordsOf)(rows), this.#rows.at(-1)?.id));
     records.sort((one, other) => one.time - other.time);
     for (const row of rows) covered.add(row);
   }
   #publish() {
     const { feed, outbox } = this.#parts;
-    const archived = (0, import_chunk_EU2TAQKI.recordsOf)(this.#rows);
+    const archived = (0, import_chunk_IQNVZRS3.recordsOf)(this.#rows);
     const unarchived = feed.unarchived(this.#address);
-    const unsent = (0, import_chunk_NBNIUYZZ.reuse)(
+    const unsent = (0, import_chunk_LDSE47Y2.reuse)(
       this.#unsent.get(),
       outbox.records(this.#address),
       (record) => record.ids.id ?? ""
@@ -1142,18 +1142,18 @@ var Timeline = class {
     if (this.#onlyFiles) messages = messages.filter(({ file, captionOf }) => file || captionOf);
     this.#state.set({
       ...this.#window,
-      messages: (0, import_chunk_NBNIUYZZ.reuse)(this.get().messages, messages, (message) => message.key)
+      messages: (0, import_chunk_LDSE47Y2.reuse)(this.get().messages, messages, (message) => message.key)
     });
   }
 };
 var REPEAT_MS = 1e4;
 var EXPIRY_MS = 3e4;
 var Typing = class {
-  people = new import_chunk_NBNIUYZZ.Value(
+  people = new import_chunk_LDSE47Y2.Value(
     /** @type {Person[]} */
     []
   );
-  names = (0, import_chunk_NBNIUYZZ.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
+  names = (0, import_chunk_LDSE47Y2.derive)(this.people, (all) => all.map((person) => this.#nameOf(person)));
   #parts;
   #address;
   /** By name. @type {Map<string, {person: Person, cancelExpiry(): void}>} */
@@ -1168,8 +1168,8 @@ var Typing = class {
     );
     parts.feed.arrived.on(({ record, stanza, isDelayed }) => {
       if (record.conversation !== address || isDelayed || record.kind === "error") return;
-      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_5ZNTCJZH.CHAT_STATES);
-      if (record.author === import_chunk_NBNIUYZZ.OWN) {
+      const state = stanza?.getChildElements().find((child) => child.getNS() === import_chunk_NN3KIIYZ.CHAT_STATES);
+      if (record.author === import_chunk_LDSE47Y2.OWN) {
         if (record.kind === "message") this.#announcedAt = 0;
       } else if (state || record.kind === "message") {
         const { sender, nickname } = record;
@@ -1182,8 +1182,8 @@ var Typing = class {
     if (isTyping ? Date.now() - this.#announcedAt < REPEAT_MS : !this.#announcedAt) return;
     this.#announcedAt = isTyping ? Date.now() : 0;
     const type = this.#parts.groups.find(this.#address) ? "groupchat" : "chat";
-    const state = (0, import_chunk_NBNIUYZZ.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_5ZNTCJZH.CHAT_STATES });
-    this.#parts.session.connection?.send((0, import_chunk_NBNIUYZZ.export_xml)("message", { to: this.#address, type }, state));
+    const state = (0, import_chunk_LDSE47Y2.export_xml)(isTyping ? "composing" : "active", { xmlns: import_chunk_NN3KIIYZ.CHAT_STATES });
+    this.#parts.session.connection?.send((0, import_chunk_LDSE47Y2.export_xml)("message", { to: this.#address, type }, state));
   }
   /** @param {Person} person */
   #nameOf({ nickname }) {
@@ -1207,17 +1207,17 @@ var PAGES_MAX2 = 4;
 async function firstUnread({ session, groups, markers }, address) {
   const connection = await session.connected();
   await Promise.all([
-    groups.find(address)?.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal),
+    groups.find(address)?.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal),
     markers.loadPosition(connection, address)
   ]);
-  const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
+  const archive = new import_chunk_IQNVZRS3.Archive(connection, groups, address);
   const marked = /* @__PURE__ */ new Set();
   let first;
   for (let pages = 0, before = ""; pages < PAGES_MAX2; pages++) {
-    const { rows, isComplete } = await archive.page({ before, max: import_chunk_EU2TAQKI.PAGE_ROWS_MAX });
-    for (const record of (0, import_chunk_EU2TAQKI.recordsOf)(rows).reverse()) {
+    const { rows, isComplete } = await archive.page({ before, max: import_chunk_IQNVZRS3.PAGE_ROWS_MAX });
+    for (const record of (0, import_chunk_IQNVZRS3.recordsOf)(rows).reverse()) {
       if (record.kind === "event" && record.event?.address === session.account) return first;
-      if (record.kind === "read" && record.author === import_chunk_NBNIUYZZ.OWN) marked.add(record.target);
+      if (record.kind === "read" && record.author === import_chunk_LDSE47Y2.OWN) marked.add(record.target);
       if (record.kind !== "message" || record.target || record.content.sources) continue;
       const [message] = fold([record]);
       const isRead = message.isOwn ? !record.isAutomatic : markers.isAt(message) || Object.values(message.ids).some((id) => marked.has(id));
@@ -1231,31 +1231,31 @@ async function firstUnread({ session, groups, markers }, address) {
 }
 function checkAttachment({ file, attachment }) {
   if (file && attachment)
-    throw (0, import_chunk_5ZNTCJZH.invalid)("A message can have a file or an attachment, but not both.");
+    throw (0, import_chunk_NN3KIIYZ.invalid)("A message can have a file or an attachment, but not both.");
   const given = file ? { name: file.name, blob: file } : attachment;
   if (!given) return {};
   const { name, blob, uri, url } = given;
-  if (!name || typeof name !== "string") throw (0, import_chunk_5ZNTCJZH.invalid)("The file must have a name.");
+  if (!name || typeof name !== "string") throw (0, import_chunk_NN3KIIYZ.invalid)("The file must have a name.");
   if ([blob, uri, url].filter(Boolean).length !== 1)
-    throw (0, import_chunk_5ZNTCJZH.invalid)("An attachment needs one of blob, uri and url.");
+    throw (0, import_chunk_NN3KIIYZ.invalid)("An attachment needs one of blob, uri and url.");
   if (blob && typeof blob.arrayBuffer !== "function") {
-    throw (0, import_chunk_5ZNTCJZH.invalid)(
+    throw (0, import_chunk_NN3KIIYZ.invalid)(
       "The file must be a File or a Blob. In React Native, send an attachment with a uri."
     );
   }
-  if (blob?.size === 0) throw (0, import_chunk_5ZNTCJZH.invalid)("The file is empty.");
-  if (uri && typeof uri !== "string") throw (0, import_chunk_5ZNTCJZH.invalid)("The uri must be a string.");
-  if (url && (typeof url !== "string" || !(0, import_chunk_NBNIUYZZ.isWebUrl)(url)))
-    throw (0, import_chunk_5ZNTCJZH.invalid)("The url must start with https:// or http://.");
-  const info = (0, import_chunk_NBNIUYZZ.infoOf)({
+  if (blob?.size === 0) throw (0, import_chunk_NN3KIIYZ.invalid)("The file is empty.");
+  if (uri && typeof uri !== "string") throw (0, import_chunk_NN3KIIYZ.invalid)("The uri must be a string.");
+  if (url && (typeof url !== "string" || !(0, import_chunk_LDSE47Y2.isWebUrl)(url)))
+    throw (0, import_chunk_NN3KIIYZ.invalid)("The url must start with https:// or http://.");
+  const info = (0, import_chunk_LDSE47Y2.infoOf)({
     ...given,
     type: given.type || blob?.type,
     size: blob?.size ?? given.size
   });
-  for (const field of import_chunk_NBNIUYZZ.NUMBERS) {
+  for (const field of import_chunk_LDSE47Y2.NUMBERS) {
     const value = info[field] ?? 0;
     if (!Number.isSafeInteger(value) || value < 0)
-      throw (0, import_chunk_5ZNTCJZH.invalid)(`The file's ${field} must be a whole number.`);
+      throw (0, import_chunk_NN3KIIYZ.invalid)(`The file's ${field} must be a whole number.`);
   }
   return { file: info, blob, uri, url };
 }
@@ -1280,15 +1280,15 @@ function withText(message, text) {
     text: quote(replyTo),
     isEncrypted: replyTo.isEncrypted
   };
-  const mentions = (0, import_chunk_NBNIUYZZ.keepMentions)(message, text);
+  const mentions = (0, import_chunk_LDSE47Y2.keepMentions)(message, text);
   const isEncrypted = message.encryption && true;
   return {
     text,
-    file: file && (0, import_chunk_NBNIUYZZ.infoOf)(file),
+    file: file && (0, import_chunk_LDSE47Y2.infoOf)(file),
     url: file?.url,
     reply,
     mentions,
-    elements: (0, import_chunk_NBNIUYZZ.elementsOf)(message),
+    elements: (0, import_chunk_LDSE47Y2.elementsOf)(message),
     isForwarded,
     isEncrypted
   };
@@ -1301,7 +1301,7 @@ var Conversation = class {
   /** The open ones that have all messages. @type {Set<Timeline>} */
   #timelines = /* @__PURE__ */ new Set();
   /** Calls enter the outbox in their order, although a file takes longer to store. */
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   /**
    * @param {import('./chat.js').Parts} parts
    * @param {import('./list/pending.js').PendingFlags} flags
@@ -1332,14 +1332,14 @@ var Conversation = class {
   /** @param {api.Content} content @param {api.SendOptions} options */
   async send(content, options = {}) {
     const { text, replyTo, mentions, data } = content;
-    const elements = (0, import_chunk_NBNIUYZZ.elementsOf)(content);
+    const elements = (0, import_chunk_LDSE47Y2.elementsOf)(content);
     if (text !== void 0 && typeof text !== "string")
-      throw (0, import_chunk_5ZNTCJZH.invalid)("The text must be a string.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("The text must be a string.");
     const { blob, ...attachment } = checkAttachment(content);
     if (!text && !attachment.file && !elements?.length)
-      throw (0, import_chunk_5ZNTCJZH.invalid)("A message needs a text, a file, data or elements.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("A message needs a text, a file, data or elements.");
     if (data && this.#parts.session.cipher?.isEncrypted(this.address))
-      throw new import_chunk_5ZNTCJZH.ChatError("cannot-encrypt", "An encrypted conversation cannot carry data.");
+      throw new import_chunk_NN3KIIYZ.ChatError("cannot-encrypt", "An encrypted conversation cannot carry data.");
     const reply = replyTo && {
       id: this.#reference(replyTo),
       to: replyTo.nickname ? `${this.address}/${replyTo.nickname}` : replyTo.sender,
@@ -1360,15 +1360,15 @@ var Conversation = class {
   /** @param {api.Message} message @param {api.SendOptions} options */
   async forward({ text, file, moreFiles = [], retracted, unsupported, encryption }, options = {}) {
     if (retracted || unsupported || (file ? !file.url : !text))
-      throw (0, import_chunk_5ZNTCJZH.invalid)("This message cannot be forwarded.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("This message cannot be forwarded.");
     if (encryption && !options.mayBeUnencrypted && !this.#parts.session.cipher?.isEncrypted(this.address)) {
-      throw new import_chunk_5ZNTCJZH.ChatError(
+      throw new import_chunk_NN3KIIYZ.ChatError(
         "cannot-encrypt",
         "The message is encrypted, and this conversation is not."
       );
     }
     const payloads = (file ? [file, ...moreFiles] : []).map((one) => ({
-      file: (0, import_chunk_NBNIUYZZ.infoOf)(one),
+      file: (0, import_chunk_LDSE47Y2.infoOf)(one),
       uri: one.url
     }));
     payloads.push({ ...payloads.pop(), text });
@@ -1389,12 +1389,12 @@ var Conversation = class {
   async edit(message, text, options = {}) {
     const { key, ids, file, moreFiles } = this.#own(message);
     if (!ids.id || message.retracted || message.state === "failed" || file && !file.url || moreFiles) {
-      throw (0, import_chunk_5ZNTCJZH.invalid)("This message cannot be edited.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("This message cannot be edited.");
     }
     if (this.isPrivate(message))
-      throw (0, import_chunk_5ZNTCJZH.invalid)("An edit could publish a message from when the group was private.");
-    if (typeof text !== "string") throw (0, import_chunk_5ZNTCJZH.invalid)("The text must be a string.");
-    if (!text && !file) throw (0, import_chunk_5ZNTCJZH.invalid)("A message needs a text.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("An edit could publish a message from when the group was private.");
+    if (typeof text !== "string") throw (0, import_chunk_NN3KIIYZ.invalid)("The text must be a string.");
+    if (!text && !file) throw (0, import_chunk_NN3KIIYZ.invalid)("A message needs a text.");
     if (["delivered", "read"].includes(message.state)) {
       this.#parts.feed.forget(
         (record) => record.kind === "error" && record.target === ids.id
@@ -1416,7 +1416,7 @@ var Conversation = class {
   /** @param {api.Message} message @param {readonly string[]} emojis @param {{mayBeUnencrypted?: boolean}} options */
   async setReactions(message, emojis, { mayBeUnencrypted } = {}) {
     if (!Array.isArray(emojis) || emojis.some((emoji) => typeof emoji !== "string")) {
-      throw (0, import_chunk_5ZNTCJZH.invalid)("The reactions must be an array of strings.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("The reactions must be an array of strings.");
     }
     const reactions = { id: this.#reference(message), emojis: [...new Set(emojis)] };
     await this.#queue({ changes: message.key, reactions, mayBeUnencrypted });
@@ -1464,11 +1464,11 @@ var Conversation = class {
       timeline,
       counted + entries.arrived(this.address).length
     );
-    if (includesUnreadable && !(0, import_chunk_NBNIUYZZ.isEvent)(message) && messages.at(-1)?.key !== message.key)
+    if (includesUnreadable && !(0, import_chunk_LDSE47Y2.isEvent)(message) && messages.at(-1)?.key !== message.key)
       markers.markRead([message], { isPrivate: true });
     else if (messages.length > 0) markers.markRead(messages, { isPrivate });
     if (this.#flags.isMarkingUnread(this.address) ?? unlisted.flags(this.address)?.markedUnread)
-      this.setFlags({ markedUnread: false }).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.setFlags({ markedUnread: false }).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
   firstUnread() {
     return firstUnread(this.#parts, this.address);
@@ -1476,16 +1476,16 @@ var Conversation = class {
   /** @param {api.Message} message */
   mentionsUser(message) {
     const { session, groups } = this.#parts;
-    return (0, import_chunk_NBNIUYZZ.mentionsUser)(message, session.account, groups.find(this.address));
+    return (0, import_chunk_LDSE47Y2.mentionsUser)(message, session.account, groups.find(this.address));
   }
   /** @param {Partial<api.Flags>} flags */
   async setFlags(flags) {
     if (flags.mutedUntil !== void 0 && !new Date(flags.mutedUntil).toJSON())
-      throw (0, import_chunk_5ZNTCJZH.invalid)("mutedUntil must be a time in milliseconds since 1970.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("mutedUntil must be a time in milliseconds since 1970.");
     const given = FLAGS.flatMap(
       (name) => flags[name] === void 0 ? [] : [[name, flags[name]]]
     );
-    if (given.length === 0) throw (0, import_chunk_5ZNTCJZH.invalid)("No flag is given.");
+    if (given.length === 0) throw (0, import_chunk_NN3KIIYZ.invalid)("No flag is given.");
     await this.#flags.set(this.address, Object.fromEntries(given));
   }
   async delete() {
@@ -1493,7 +1493,7 @@ var Conversation = class {
     const askedAt = session.clock.now();
     const summary = this.#flags.summaries.get()?.find(({ address }) => address === this.address);
     const privateChats = new Map(
-      unlisted.addresses().filter((address) => (0, import_chunk_NBNIUYZZ.resourceOf)(address) && (0, import_chunk_NBNIUYZZ.bare)(address) === this.address).map((address) => [address, unlisted.messages(address)])
+      unlisted.addresses().filter((address) => (0, import_chunk_LDSE47Y2.resourceOf)(address) && (0, import_chunk_LDSE47Y2.bare)(address) === this.address).map((address) => [address, unlisted.messages(address)])
     );
     const unsent = fold(outbox.records(this.address), { hasOlder: true });
     const seen = [summary?.latest ?? [], unsent, ...this.#listed(), ...this.#shown()].flat();
@@ -1552,12 +1552,12 @@ var Conversation = class {
   /** @param {api.Message} message */
   #own(message) {
     if (!message.isOwn || message.conversation !== this.address)
-      throw (0, import_chunk_5ZNTCJZH.invalid)("This is not one of the user's messages here.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("This is not one of the user's messages here.");
     return message;
   }
   /** A moderator knows addresses that an anonymous group must not learn. @param {api.Mention} mention */
   #mention({ address, nickname, start, end }) {
-    if (!address && !nickname) throw (0, import_chunk_5ZNTCJZH.invalid)("A mention needs an address or a nickname.");
+    if (!address && !nickname) throw (0, import_chunk_NN3KIIYZ.invalid)("A mention needs an address or a nickname.");
     const usesAddress = address && (!nickname || this.#parts.groups.find(this.address)?.showsAddresses);
     return usesAddress ? { address, start, end } : { nickname, start, end };
   }
@@ -1567,20 +1567,20 @@ var Conversation = class {
     const isGroup = groups.find(this.address) || outbox.entries.get().some((entry) => entry.to === this.address && entry.isGroup);
     const id = isGroup ? ids.stanza : ids.origin ?? ids.id;
     if (!id || conversation !== this.address)
-      throw (0, import_chunk_5ZNTCJZH.invalid)("The message has no id in this conversation yet.");
+      throw (0, import_chunk_NN3KIIYZ.invalid)("The message has no id in this conversation yet.");
     return id;
   }
 };
-var neutralNickname = () => `anon-${(0, import_chunk_NBNIUYZZ.randomId)().slice(-6)}`;
+var neutralNickname = () => `anon-${(0, import_chunk_LDSE47Y2.randomId)().slice(-6)}`;
 var isNeutral = (nickname = "") => /^anon-[\da-f]{6}$/.test(nickname);
 async function reservedNickname(connection, group) {
-  const query = (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_INFO, node: "x-roomuser-item" });
-  const answer = await connection.request("get", query, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const query = (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.DISCO_INFO, node: "x-roomuser-item" });
+  const answer = await connection.request("get", query, group).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   return answer?.getChild("identity")?.attrs.name;
 }
 function reserveNickname(connection, group, nickname) {
-  const fields = (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.MUC}#register`, "muc#register_roomnick": nickname });
-  const query = (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.REGISTER }, fields);
+  const fields = (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: `${import_chunk_NN3KIIYZ.MUC}#register`, "muc#register_roomnick": nickname });
+  const query = (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.REGISTER }, fields);
   return connection.request("set", query, group);
 }
 var isAdmin = (role) => role === "owner" || role === "admin";
@@ -1645,23 +1645,23 @@ var OWN_SETTINGS = [
 var fieldFor = (name) => `${OWN_SETTINGS.includes(name) ? "x-" : ""}muc#roomconfig_${name}`;
 function configuration(settings) {
   const fields = Object.entries(settings).map(([name, value]) => [fieldFor(name), value]);
-  return (0, import_chunk_NBNIUYZZ.export_xml)(
+  return (0, import_chunk_LDSE47Y2.export_xml)(
     "query",
-    { xmlns: import_chunk_5ZNTCJZH.MUC_OWNER },
-    (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.MUC}#roomconfig`, ...Object.fromEntries(fields) })
+    { xmlns: import_chunk_NN3KIIYZ.MUC_OWNER },
+    (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: `${import_chunk_NN3KIIYZ.MUC}#roomconfig`, ...Object.fromEntries(fields) })
   );
 }
-var unregister = (connection, group) => connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.REGISTER }, (0, import_chunk_NBNIUYZZ.export_xml)("remove")), group.address);
+var unregister = (connection, group) => connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.REGISTER }, (0, import_chunk_LDSE47Y2.export_xml)("remove")), group.address);
 async function resign(connection, group) {
   try {
     await unregister(connection, group);
     return true;
   } catch (error) {
-    (0, import_chunk_5ZNTCJZH.ignoreRefusal)(error);
-    if ((0, import_chunk_5ZNTCJZH.reasonOf)(error).code !== "conflict") return false;
+    (0, import_chunk_NN3KIIYZ.ignoreRefusal)(error);
+    if ((0, import_chunk_NN3KIIYZ.reasonOf)(error).code !== "conflict") return false;
     if (!group.info) await group.describe(connection);
     if (!group.isPublic)
-      throw new import_chunk_5ZNTCJZH.ChatError("last-owner", "Choose another owner first, or delete the group.");
+      throw new import_chunk_NN3KIIYZ.ChatError("last-owner", "Choose another owner first, or delete the group.");
     return false;
   }
 }
@@ -1681,15 +1681,15 @@ var GroupActions = class {
     this.#markers = markers;
     this.#outbox = outbox;
     this.onMembers = groups.membersChanged.on;
-    this.invitations = (0, import_chunk_NBNIUYZZ.derive)(
+    this.invitations = (0, import_chunk_LDSE47Y2.derive)(
       session.storage.invitations,
       (all) => all.map(({ group, name, from, reason, isDirect }) => {
         const services = session.services ?? session.storage.device.get()?.services;
-        const isProven = isDirect || (0, import_chunk_NBNIUYZZ.domainOf)(group) === services?.rooms;
+        const isProven = isDirect || (0, import_chunk_LDSE47Y2.domainOf)(group) === services?.rooms;
         return { group, name, from: isProven ? from : group, reason };
       })
     );
-    groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_5ZNTCJZH.logUnexpected));
+    groups.entered.on((address) => this.#keepAnswer(groups.get(address)).catch(import_chunk_NN3KIIYZ.logUnexpected));
   }
   /** Keeps an answer by writing, or a random nickname, for all devices and later starts. @param {Group} group */
   async #keepAnswer(group) {
@@ -1700,11 +1700,11 @@ var GroupActions = class {
   }
   /** @param {{name: string, members?: readonly string[]}} options */
   async create({ name, members = [] }) {
-    const invitees = members.map(import_chunk_NBNIUYZZ.normalise);
+    const invitees = members.map(import_chunk_LDSE47Y2.normalise);
     const connection = await this.#session.connected();
     const service = this.#session.services?.rooms;
-    if (!service) throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The server has no groups.");
-    const group = this.#groups.get(`${(0, import_chunk_NBNIUYZZ.randomId)().slice(-12)}@${service}`);
+    if (!service) throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The server has no groups.");
+    const group = this.#groups.get(`${(0, import_chunk_LDSE47Y2.randomId)().slice(-12)}@${service}`);
     await group.join(connection);
     await connection.request(
       "set",
@@ -1713,7 +1713,7 @@ var GroupActions = class {
     );
     await group.describe(connection);
     await this.#bookmark(connection, group, true);
-    const invite = (address) => this.invite(group.address, address).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const invite = (address) => this.invite(group.address, address).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     for (let at = 0; at < invitees.length; at += INVITATIONS_AT_ONCE)
       await Promise.all(invitees.slice(at, at + INVITATIONS_AT_ONCE).map(invite));
     return group.address;
@@ -1721,8 +1721,8 @@ var GroupActions = class {
   /** @param {string} address @param {{nickname?: string, password?: string}} options */
   async join(address, { nickname, password } = {}) {
     const connection = await this.#session.connected();
-    const info = await (0, import_chunk_EU2TAQKI.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address));
-    if (!info.features.includes(import_chunk_5ZNTCJZH.MUC)) throw (0, import_chunk_5ZNTCJZH.invalid)(`${address} is not a group.`);
+    const info = await (0, import_chunk_IQNVZRS3.describe)(connection, (0, import_chunk_LDSE47Y2.normalise)(address));
+    if (!info.features.includes(import_chunk_NN3KIIYZ.MUC)) throw (0, import_chunk_NN3KIIYZ.invalid)(`${address} is not a group.`);
     const group = this.#groups.get(info.address);
     group.info = info;
     password ??= this.#session.storage.invitations.get().find((invitation) => invitation.group === group.address)?.password;
@@ -1735,50 +1735,50 @@ var GroupActions = class {
     const connection = await this.#session.connected();
     const invitation = this.#session.storage.invitations.get().find(({ group: group2 }) => group2 === address);
     await this.#groups.removeInvitation(address);
-    const to = (0, import_chunk_NBNIUYZZ.normalise)(address);
+    const to = (0, import_chunk_LDSE47Y2.normalise)(address);
     this.#markers.markInvitationRead(to);
     const isLocal = this.#groups.find(to)?.isLocal;
     if (invitation && isLocal && this.#session.strangers.isAccepted(invitation.from)) {
       connection.send(
-        (0, import_chunk_NBNIUYZZ.export_xml)(
+        (0, import_chunk_LDSE47Y2.export_xml)(
           "message",
           { to },
-          (0, import_chunk_NBNIUYZZ.export_xml)("x", { xmlns: import_chunk_5ZNTCJZH.MUC_USER }, (0, import_chunk_NBNIUYZZ.export_xml)("decline", { to: invitation.from }))
+          (0, import_chunk_LDSE47Y2.export_xml)("x", { xmlns: import_chunk_NN3KIIYZ.MUC_USER }, (0, import_chunk_LDSE47Y2.export_xml)("decline", { to: invitation.from }))
         )
       );
     }
     const group = this.#groups.find(to);
     if (!group || !to.includes("@")) return;
     if (group.isLocal) {
-      if (group.wantsJoin) await group.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      if (group.wantsJoin) await group.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
       const hasResigned = await resign(connection, group);
       const isMember = group.membership === "occupant" || group.membership === "invited";
       if (!hasResigned && isMember && !group.bookmark)
         await this.#bookmark(connection, group, true);
-    } else if (group.info?.features.includes(import_chunk_5ZNTCJZH.MUC)) {
-      unregister(connection, group).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    } else if (group.info?.features.includes(import_chunk_NN3KIIYZ.MUC)) {
+      unregister(connection, group).catch(import_chunk_NN3KIIYZ.logUnexpected);
     }
-    const unsubscribe = (0, import_chunk_NBNIUYZZ.export_xml)("unsubscribe", { xmlns: import_chunk_5ZNTCJZH.MUCSUB });
+    const unsubscribe = (0, import_chunk_LDSE47Y2.export_xml)("unsubscribe", { xmlns: import_chunk_NN3KIIYZ.MUCSUB });
     if (group.isSubscribed)
-      await connection.request("set", unsubscribe, to).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      await connection.request("set", unsubscribe, to).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     await this.#forget(connection, group);
   }
   /** @param {string} address @param {string} invitee */
   async invite(address, invitee) {
     const { connection, group } = await this.#enter(address);
-    const id = (0, import_chunk_NBNIUYZZ.randomId)();
-    const invitation = (0, import_chunk_NBNIUYZZ.export_xml)(
+    const id = (0, import_chunk_LDSE47Y2.randomId)();
+    const invitation = (0, import_chunk_LDSE47Y2.export_xml)(
       "x",
-      { xmlns: import_chunk_5ZNTCJZH.MUC_USER },
-      (0, import_chunk_NBNIUYZZ.export_xml)("invite", { to: (0, import_chunk_NBNIUYZZ.normalise)(invitee) })
+      { xmlns: import_chunk_NN3KIIYZ.MUC_USER },
+      (0, import_chunk_LDSE47Y2.export_xml)("invite", { to: (0, import_chunk_LDSE47Y2.normalise)(invitee) })
     );
     let refusal;
-    connection.send((0, import_chunk_NBNIUYZZ.export_xml)("message", { to: group.address, id }, invitation));
+    connection.send((0, import_chunk_LDSE47Y2.export_xml)("message", { to: group.address, id }, invitation));
     const stop = connection.received.on((stanza) => {
       if (stanza.attrs.id === id && stanza.attrs.type === "error")
-        refusal = (0, import_chunk_5ZNTCJZH.errorOf)(stanza.getChild("error"));
+        refusal = (0, import_chunk_NN3KIIYZ.errorOf)(stanza.getChild("error"));
     });
-    await (0, import_chunk_EU2TAQKI.describe)(connection, group.address).finally(stop);
+    await (0, import_chunk_IQNVZRS3.describe)(connection, group.address).finally(stop);
     if (refusal) throw refusal;
   }
   /** @param {string} address @param {api.Profile} changes */
@@ -1792,9 +1792,9 @@ var GroupActions = class {
   /** @param {string} address @param {boolean} isPublic */
   async setPublic(address, isPublic) {
     const connection = await this.#session.connected();
-    const to = (0, import_chunk_NBNIUYZZ.normalise)(address);
-    const owner = await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MUC_OWNER }), to);
-    const isSet = (name, values = ["1", "true"]) => owner?.getChild("x", import_chunk_5ZNTCJZH.FORMS)?.getChildren("field").some(
+    const to = (0, import_chunk_LDSE47Y2.normalise)(address);
+    const owner = await connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.MUC_OWNER }), to);
+    const isSet = (name, values = ["1", "true"]) => owner?.getChild("x", import_chunk_NN3KIIYZ.FORMS)?.getChildren("field").some(
       (field) => field.attrs.var === fieldFor(name) && values.includes(field.getChildText("value") ?? "")
     );
     const change = (settings) => connection.request("set", configuration(settings), to);
@@ -1806,7 +1806,7 @@ var GroupActions = class {
         return;
       }
       if (!isSet("openhistory", ["0", "1"])) {
-        throw new import_chunk_5ZNTCJZH.ChatError(
+        throw new import_chunk_NN3KIIYZ.ChatError(
           "unsupported",
           "The group's server would show its earlier messages and its members' names to strangers."
         );
@@ -1824,25 +1824,25 @@ var GroupActions = class {
     await connection.request("set", settings, group.address);
     await group.describe(connection);
     if (group.info?.isChannel !== isChannel)
-      throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The group's server has no channels.");
+      throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The group's server has no channels.");
   }
   /** @param {string} address */
   async isHistoryHidden(address) {
     const connection = await this.#session.connected();
-    return (await (0, import_chunk_EU2TAQKI.describe)(connection, (0, import_chunk_NBNIUYZZ.normalise)(address))).hidesHistory;
+    return (await (0, import_chunk_IQNVZRS3.describe)(connection, (0, import_chunk_LDSE47Y2.normalise)(address))).hidesHistory;
   }
   /** @param {string} address @param {boolean} isHidden */
   async setHistoryHidden(address, isHidden) {
     await this.#session.request(
       "set",
       configuration(isHidden ? HIDDEN_HISTORY : { hidehistory: "0" }),
-      (0, import_chunk_NBNIUYZZ.normalise)(address)
+      (0, import_chunk_LDSE47Y2.normalise)(address)
     );
   }
   /** @param {string} address */
   async members(address) {
     const { connection, group } = await this.#enter(address);
-    const members = await (0, import_chunk_NBNIUYZZ.readMembers)(connection, group);
+    const members = await (0, import_chunk_LDSE47Y2.readMembers)(connection, group);
     return (await this.#describeMembers(connection, group, members)).members;
   }
   /** @param {string} address */
@@ -1854,7 +1854,7 @@ var GroupActions = class {
   async #describeMembers(connection, group, members) {
     const rights = rightsIn(group, members, connection.account);
     if (rights.mayModerate && group.isPublic && group.isLocal) {
-      const others = await (0, import_chunk_NBNIUYZZ.readMutedOthers)(connection, group);
+      const others = await (0, import_chunk_LDSE47Y2.readMutedOthers)(connection, group);
       members.push(
         ...others.filter(
           (other) => !members.some((member) => member.address === other.address)
@@ -1874,14 +1874,14 @@ var GroupActions = class {
   /** @param {string} address */
   async rights(address) {
     const { connection, group } = await this.#enter(address);
-    return rightsIn(group, await (0, import_chunk_NBNIUYZZ.readMembers)(connection, group), connection.account);
+    return rightsIn(group, await (0, import_chunk_LDSE47Y2.readMembers)(connection, group), connection.account);
   }
   /** @param {string} address @param {string} member @param {api.Role} role */
   async setRole(address, member, role) {
     await this.#change(
       address,
-      (0, import_chunk_NBNIUYZZ.adminQuery)({
-        jid: (0, import_chunk_NBNIUYZZ.normalise)(member),
+      (0, import_chunk_LDSE47Y2.adminQuery)({
+        jid: (0, import_chunk_LDSE47Y2.normalise)(member),
         affiliation: role === "banned" ? "outcast" : role
       })
     );
@@ -1890,20 +1890,20 @@ var GroupActions = class {
   setVoice(address, nick, hasVoice) {
     return this.#change(
       address,
-      (0, import_chunk_NBNIUYZZ.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
+      (0, import_chunk_LDSE47Y2.adminQuery)({ nick, role: hasVoice ? "participant" : "visitor" })
     );
   }
   /** @param {string} address @param {Pick<api.Member, 'address' | 'nickname'>} member @param {boolean} isMuted */
   async setMuted(address, member, isMuted) {
     const { connection, group } = await this.#enter(address);
-    const occupants = [...group.occupants, ...await (0, import_chunk_NBNIUYZZ.readHiddenOccupants)(connection, group)];
+    const occupants = [...group.occupants, ...await (0, import_chunk_LDSE47Y2.readHiddenOccupants)(connection, group)];
     const occupant = occupants.find(([, one]) => one.address === member.address);
     const nick = member.address ? occupant?.[0] : member.nickname;
     const isByNick = nick && !(group.info?.isChannel && member.address);
-    const person = isByNick ? { nick } : { jid: (0, import_chunk_NBNIUYZZ.normalise)(member.address ?? "") };
+    const person = isByNick ? { nick } : { jid: (0, import_chunk_LDSE47Y2.normalise)(member.address ?? "") };
     await connection.request(
       "set",
-      (0, import_chunk_NBNIUYZZ.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
+      (0, import_chunk_LDSE47Y2.adminQuery)({ ...person, role: isMuted ? "visitor" : "participant" }),
       group.address
     );
     if (group.info?.isChannel) group.members.forget();
@@ -1914,7 +1914,7 @@ var GroupActions = class {
     const { connection, group } = await this.#enter(address);
     await connection.request(
       "set",
-      (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MUC_OWNER }, (0, import_chunk_NBNIUYZZ.export_xml)("destroy")),
+      (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.MUC_OWNER }, (0, import_chunk_LDSE47Y2.export_xml)("destroy")),
       group.address
     );
     await this.#forget(connection, group);
@@ -1926,10 +1926,10 @@ var GroupActions = class {
    */
   async moderate({ conversation, ids, file, moreFiles = [] }, reason) {
     if (file) await this.#outbox.copied([file, ...moreFiles].flatMap(({ url }) => url ?? []));
-    const action = [(0, import_chunk_NBNIUYZZ.export_xml)("retract", { xmlns: import_chunk_5ZNTCJZH.RETRACT }), reason && (0, import_chunk_NBNIUYZZ.export_xml)("reason", {}, reason)];
+    const action = [(0, import_chunk_LDSE47Y2.export_xml)("retract", { xmlns: import_chunk_NN3KIIYZ.RETRACT }), reason && (0, import_chunk_LDSE47Y2.export_xml)("reason", {}, reason)];
     return this.#change(
       conversation,
-      (0, import_chunk_NBNIUYZZ.export_xml)("moderate", { xmlns: import_chunk_5ZNTCJZH.MODERATE, id: ids.stanza }, action)
+      (0, import_chunk_LDSE47Y2.export_xml)("moderate", { xmlns: import_chunk_NN3KIIYZ.MODERATE, id: ids.stanza }, action)
     );
   }
   /** @param {string} address @param {import('../../vendor/xmpp.js').Element} request */
@@ -1940,8 +1940,8 @@ var GroupActions = class {
   /** @param {string} address */
   async #enter(address) {
     const connection = await this.#session.connected();
-    const group = this.#groups.find((0, import_chunk_NBNIUYZZ.normalise)(address));
-    if (!group) throw (0, import_chunk_5ZNTCJZH.invalid)(`${address} is not one of the user's groups.`);
+    const group = this.#groups.find((0, import_chunk_LDSE47Y2.normalise)(address));
+    if (!group) throw (0, import_chunk_NN3KIIYZ.invalid)(`${address} is not one of the user's groups.`);
     await group.ready(connection);
     return { connection, group };
   }
@@ -1955,31 +1955,31 @@ var GroupActions = class {
     const secret = password ?? group.bookmark?.getChildText("password");
     const isHidden = group.hidesNames && isNeutral(group.nickname);
     const nickname = isHidden ? void 0 : group.nickname;
-    const extensions = (group.bookmark?.getChild("extensions")?.getChildElements() ?? []).filter((child) => child !== group.privateMark && !child.is("gone", import_chunk_5ZNTCJZH.EIDER_CLIENT));
+    const extensions = (group.bookmark?.getChild("extensions")?.getChildElements() ?? []).filter((child) => child !== group.privateMark && !child.is("gone", import_chunk_NN3KIIYZ.EIDER_CLIENT));
     if (group.info && !group.isPublic || isHidden && !group.isVisitor)
-      extensions.push((0, import_chunk_NBNIUYZZ.export_xml)("private", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }));
-    const bookmark = (0, import_chunk_NBNIUYZZ.export_xml)(
+      extensions.push((0, import_chunk_LDSE47Y2.export_xml)("private", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }));
+    const bookmark = (0, import_chunk_LDSE47Y2.export_xml)(
       "conference",
-      { xmlns: import_chunk_5ZNTCJZH.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
-      nickname && (0, import_chunk_NBNIUYZZ.export_xml)("nick", {}, nickname),
-      secret && (0, import_chunk_NBNIUYZZ.export_xml)("password", {}, secret),
-      extensions.length > 0 && (0, import_chunk_NBNIUYZZ.export_xml)("extensions", {}, extensions)
+      { xmlns: import_chunk_NN3KIIYZ.BOOKMARKS, autojoin, name: group.bookmark?.attrs.name ?? group.info?.name },
+      nickname && (0, import_chunk_LDSE47Y2.export_xml)("nick", {}, nickname),
+      secret && (0, import_chunk_LDSE47Y2.export_xml)("password", {}, secret),
+      extensions.length > 0 && (0, import_chunk_LDSE47Y2.export_xml)("extensions", {}, extensions)
     );
-    await (0, import_chunk_DITDNYCI.publishPrivate)(
+    await (0, import_chunk_LDSE47Y2.publishPrivate)(
       connection,
-      import_chunk_5ZNTCJZH.BOOKMARKS,
-      (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: group.address }, bookmark)
+      import_chunk_NN3KIIYZ.BOOKMARKS,
+      (0, import_chunk_LDSE47Y2.export_xml)("item", { id: group.address }, bookmark)
     );
     this.#groups.setBookmark(group.address, bookmark);
   }
 };
-var isMarkedGone = (bookmark) => !(0, import_chunk_NBNIUYZZ.isTrue)(bookmark?.attrs.autojoin) && Boolean(bookmark?.getChild("extensions")?.getChild("gone", import_chunk_5ZNTCJZH.EIDER_CLIENT));
+var isMarkedGone = (bookmark) => !(0, import_chunk_LDSE47Y2.isTrue)(bookmark?.attrs.autojoin) && Boolean(bookmark?.getChild("extensions")?.getChild("gone", import_chunk_NN3KIIYZ.EIDER_CLIENT));
 var bookmarkOf = ({ bookmark, details }) => details && isMarkedGone(bookmark) ? void 0 : bookmark;
 function membershipOf(facts) {
   const { isSubscribed, listing, isAdded, isRemoved } = facts;
   const bookmark = bookmarkOf(facts);
   if (isRemoved) return "removed";
-  if ((0, import_chunk_NBNIUYZZ.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
+  if ((0, import_chunk_LDSE47Y2.isTrue)(bookmark?.attrs.autojoin)) return "occupant";
   if (isSubscribed) return "subscriber";
   if (isMarkedGone(bookmark) && !listing) return "removed";
   if (bookmark || listing === "left") return "left";
@@ -1992,7 +1992,7 @@ var MEMBERS_BURST_MS = 1e3;
 var NICKNAME_ATTEMPTS = 5;
 var INVALID_NICKNAME = ["jid-malformed", "not-acceptable"];
 var STATUS = { self: "110", renamed: "303", shutdown: "332", technical: "333" };
-var statusCodes = (presence) => presence.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
+var statusCodes = (presence) => presence.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChildren("status").map(({ attrs }) => attrs.code) ?? [];
 var Group = class {
   /** The user's own. @type {string | undefined} */
   nickname;
@@ -2000,7 +2000,7 @@ var Group = class {
   occupants = /* @__PURE__ */ new Map();
   /** @type {Awaited<ReturnType<typeof describe>> | undefined} */
   info;
-  members = new import_chunk_NBNIUYZZ.MemberCache(this);
+  members = new import_chunk_LDSE47Y2.MemberCache(this);
   /** Whether its server has reported that it was deleted. */
   isGone = false;
   /** @type {Facts} */
@@ -2010,7 +2010,7 @@ var Group = class {
   #stay;
   #reportMembers;
   /** The user can accept an invitation while the session is joining by itself. */
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   /** Addresses by occupant id (XEP-0421). @type {Map<string, string>} */
   #addresses = /* @__PURE__ */ new Map();
   /** @type {{connection: Connection, done: Promise<void>} | undefined} */
@@ -2024,8 +2024,8 @@ var Group = class {
     this.address = address;
     this.#session = session;
     this.#groups = groups;
-    this.#stay = new import_chunk_5ZNTCJZH.Job(session, (connection) => this.#stayIn(connection));
-    this.#reportMembers = new import_chunk_5ZNTCJZH.Job(session, async () => groups.membersChanged.emit(address));
+    this.#stay = new import_chunk_NN3KIIYZ.Job(session, (connection) => this.#stayIn(connection));
+    this.#reportMembers = new import_chunk_NN3KIIYZ.Job(session, async () => groups.membersChanged.emit(address));
   }
   get membership() {
     return membershipOf(this.#facts);
@@ -2063,17 +2063,17 @@ var Group = class {
     return Boolean(isUnrecorded) && this.wantsJoin;
   }
   get isLocal() {
-    return (0, import_chunk_NBNIUYZZ.domainOf)(this.address) === this.#session.services?.rooms;
+    return (0, import_chunk_LDSE47Y2.domainOf)(this.address) === this.#session.services?.rooms;
   }
   get hasArchive() {
-    return this.info?.features.includes(import_chunk_5ZNTCJZH.MAM) ?? this.#facts.details?.hasArchive ?? true;
+    return this.info?.features.includes(import_chunk_NN3KIIYZ.MAM) ?? this.#facts.details?.hasArchive ?? true;
   }
   get isPublic() {
     return Boolean(this.info && !this.info.features.includes("muc_membersonly"));
   }
   /** What list/flags.js has stored. */
   get marks() {
-    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_5ZNTCJZH.EIDER_CLIENT)?.attrs;
+    return this.bookmark?.getChild("extensions")?.getChild("marks", import_chunk_NN3KIIYZ.EIDER_CLIENT)?.attrs;
   }
   get showsAddresses() {
     return this.info?.features.includes("muc_nonanonymous") ?? this.#facts.details?.showsAddresses;
@@ -2087,7 +2087,7 @@ var Group = class {
   }
   /** In the bookmark, it says that the user has not agreed to show her name to strangers. */
   get privateMark() {
-    return this.bookmark?.getChild("extensions")?.getChild("private", import_chunk_5ZNTCJZH.EIDER_CLIENT);
+    return this.bookmark?.getChild("extensions")?.getChild("private", import_chunk_NN3KIIYZ.EIDER_CLIENT);
   }
   /** Whether the user is in the group without having been a member of it while it was private. */
   get isVisitor() {
@@ -2136,7 +2136,7 @@ var Group = class {
     if (isAddedAgain) this.update();
     const { connection } = this.#session;
     if (connection && this.info && details && details.isPublic !== this.isPublic)
-      this.describe(connection).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.describe(connection).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
   /** @param {string | undefined} nickname That of the user's subscription, if she has one. @returns {Facts} */
   subscribedAs(nickname) {
@@ -2181,7 +2181,7 @@ var Group = class {
   }
   /** @param {Connection} connection */
   async describe(connection) {
-    const info = await (0, import_chunk_EU2TAQKI.describe)(connection, this.address);
+    const info = await (0, import_chunk_IQNVZRS3.describe)(connection, this.address);
     const { info: before, showsAddresses, hidesNames } = this;
     this.info = info;
     if (before && !showsAddresses && this.showsAddresses && !this.isSubscribed)
@@ -2234,7 +2234,7 @@ var Group = class {
     const hasChosenName = nickname || this.bookmark?.getChildText("nick") && !this.privateMark;
     if (reserved || hasChosenName) return reserved;
     const neutral = neutralNickname();
-    await reserveNickname(connection, this.address, neutral).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    await reserveNickname(connection, this.address, neutral).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     return neutral;
   }
   /** @param {Connection} connection @param {JoinOptions} options @returns {Promise<void>} */
@@ -2242,31 +2242,31 @@ var Group = class {
     const { nickname, password } = options;
     const reserved = await this.#reservation(connection, options);
     const chosen = nickname || reserved || this.bookmark?.getChildText("nick") || this.nickname;
-    const user = (0, import_chunk_NBNIUYZZ.userOf)(connection.account);
+    const user = (0, import_chunk_LDSE47Y2.userOf)(connection.account);
     const wanted = chosen || this.isAnonymousAndPublic && neutralNickname() || this.isLocal && !this.isPublic && await this.#groups.ownName() || user;
     const secret = password ?? this.bookmark?.getChildText("password");
     this.occupants.clear();
     for (let attempt = 1; ; attempt++) {
-      const history = this.hasArchive && (0, import_chunk_NBNIUYZZ.export_xml)("history", { maxstanzas: 0 });
-      const request = (0, import_chunk_NBNIUYZZ.export_xml)(
+      const history = this.hasArchive && (0, import_chunk_LDSE47Y2.export_xml)("history", { maxstanzas: 0 });
+      const request = (0, import_chunk_LDSE47Y2.export_xml)(
         "x",
-        { xmlns: import_chunk_5ZNTCJZH.MUC },
+        { xmlns: import_chunk_NN3KIIYZ.MUC },
         history,
-        secret && (0, import_chunk_NBNIUYZZ.export_xml)("password", {}, secret)
+        secret && (0, import_chunk_LDSE47Y2.export_xml)("password", {}, secret)
       );
-      const id = (0, import_chunk_NBNIUYZZ.randomId)();
+      const id = (0, import_chunk_LDSE47Y2.randomId)();
       connection.send(
-        (0, import_chunk_NBNIUYZZ.export_xml)(
+        (0, import_chunk_LDSE47Y2.export_xml)(
           "presence",
           { id, to: `${this.address}/${wanted}${attempt > 1 ? ` ${attempt}` : ""}` },
           request
         )
       );
       const answer = await connection.next(
-        (stanza) => stanza.is("presence") && ((0, import_chunk_NBNIUYZZ.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
+        (stanza) => stanza.is("presence") && ((0, import_chunk_LDSE47Y2.bare)(stanza.attrs.from ?? "") === this.address || stanza.attrs.id === id) && (stanza.attrs.type === "error" || !stanza.attrs.type && statusCodes(stanza).includes(STATUS.self))
       );
       if (!answer.attrs.type) break;
-      const error = (0, import_chunk_5ZNTCJZH.errorOf)(answer.getChild("error"));
+      const error = (0, import_chunk_NN3KIIYZ.errorOf)(answer.getChild("error"));
       const isUnusableName = !chosen && !this.isPublic && wanted !== user && INVALID_NICKNAME.includes(error.code);
       if (isUnusableName) return this.#join(connection, { nickname: user, password });
       if (error.code !== "conflict" || attempt === NICKNAME_ATTEMPTS) throw error;
@@ -2276,19 +2276,19 @@ var Group = class {
     this.isGone = false;
     this.learn({ isRemoved: false });
     if (this.#needsReservation && !reserved)
-      reserveNickname(connection, this.address, this.nickname).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      reserveNickname(connection, this.address, this.nickname).catch(import_chunk_NN3KIIYZ.logUnexpected);
     this.#groups.entered.emit(this.address);
     if (!this.isLocal) this.#stay.schedule(SELF_PING_MS);
   }
   /** @param {Element} presence */
   receivePresence(presence) {
     const { from = "", type } = presence.attrs;
-    const nickname = (0, import_chunk_NBNIUYZZ.resourceOf)(from);
+    const nickname = (0, import_chunk_LDSE47Y2.resourceOf)(from);
     if (!nickname || type && type !== "unavailable") return;
     const codes = statusCodes(presence);
     const isOwn = codes.includes(STATUS.self);
-    const { jid, affiliation, role } = presence.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChild("item")?.attrs ?? {};
-    const address = isOwn ? this.#session.account : jid && (0, import_chunk_NBNIUYZZ.bare)(jid);
+    const { jid, affiliation, role } = presence.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChild("item")?.attrs ?? {};
+    const address = isOwn ? this.#session.account : jid && (0, import_chunk_LDSE47Y2.bare)(jid);
     const occupantId = this.#occupantId(presence);
     if (occupantId && address) this.#addresses.set(occupantId, address);
     const isMuted = role === "visitor";
@@ -2308,29 +2308,29 @@ var Group = class {
     this.#forgetSession();
     if (codes.includes(STATUS.shutdown) || codes.includes(STATUS.technical))
       return this.#stay.schedule(1e3);
-    this.isGone = Boolean(presence.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChild("destroy"));
-    if (this.isGone) this.#groups.noteGone(this).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    this.isGone = Boolean(presence.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChild("destroy"));
+    if (this.isGone) this.#groups.noteGone(this).catch(import_chunk_NN3KIIYZ.logUnexpected);
     const isExpelled = affiliation === "none" || affiliation === "outcast";
     this.learn({ isRemoved: true, ...isExpelled && { details: void 0 } });
     this.#groups.outdated.emit(this.address);
   }
   /** @param {Element} stanza @param {boolean} isArchived @returns {import('../messages/record.js').Author} */
   authorOf(stanza, isArchived) {
-    const nickname = (0, import_chunk_NBNIUYZZ.resourceOf)(stanza.attrs.from ?? "");
-    if (!nickname) return { author: import_chunk_NBNIUYZZ.ROOM };
+    const nickname = (0, import_chunk_LDSE47Y2.resourceOf)(stanza.attrs.from ?? "");
+    if (!nickname) return { author: import_chunk_LDSE47Y2.ROOM };
     const isTrusted = isArchived || stanza.parent && this.isLocal;
-    const stated = isTrusted ? stanza.getChildren("x", import_chunk_5ZNTCJZH.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
+    const stated = isTrusted ? stanza.getChildren("x", import_chunk_NN3KIIYZ.MUC_USER).at(-1)?.getChild("item")?.attrs.jid : void 0;
     const occupantId = this.#occupantId(stanza);
     if (occupantId && stated && !this.#addresses.has(occupantId))
-      this.#addresses.set(occupantId, (0, import_chunk_NBNIUYZZ.bare)(stated));
-    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_5ZNTCJZH.DELAY);
-    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_NBNIUYZZ.bare)(stated);
+      this.#addresses.set(occupantId, (0, import_chunk_LDSE47Y2.bare)(stated));
+    const isCurrent = !isArchived && !stanza.getChild("delay", import_chunk_NN3KIIYZ.DELAY);
+    const byNickname = isCurrent ? this.occupants.get(nickname)?.address : stated && (0, import_chunk_LDSE47Y2.bare)(stated);
     const sender = occupantId ? this.#addresses.get(occupantId) : byNickname;
     const isOwn = sender ? sender === this.#session.account : nickname === this.nickname && (this.isSubscribed || !occupantId);
     const identity = occupantId ?? sender;
     if (isOwn)
       return {
-        author: import_chunk_NBNIUYZZ.OWN,
+        author: import_chunk_LDSE47Y2.OWN,
         sender: this.#session.account,
         nickname,
         isUnverified: !identity
@@ -2347,12 +2347,12 @@ var Group = class {
     const ownIds = [...this.#addresses].filter(
       ([, address]) => address === this.#session.account
     );
-    return author !== import_chunk_NBNIUYZZ.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
+    return author !== import_chunk_LDSE47Y2.OWN && (nickname === this.nickname || ownIds.some(([id]) => JSON.stringify(id) === author));
   }
   /** In a group without that feature, anybody can forge the element. @param {Element} stanza */
   #occupantId(stanza) {
-    const isTrusted = this.info?.features.includes(import_chunk_5ZNTCJZH.OCCUPANT_ID) ?? this.isLocal;
-    return isTrusted ? stanza.getChild("occupant-id", import_chunk_5ZNTCJZH.OCCUPANT_ID)?.attrs.id : void 0;
+    const isTrusted = this.info?.features.includes(import_chunk_NN3KIIYZ.OCCUPANT_ID) ?? this.isLocal;
+    return isTrusted ? stanza.getChild("occupant-id", import_chunk_NN3KIIYZ.OCCUPANT_ID)?.attrs.id : void 0;
   }
   #forgetSession() {
     this.#joined = void 0;
@@ -2362,31 +2362,31 @@ var Group = class {
   #leave() {
     if (!this.#joined) return;
     this.#joined.send(
-      (0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
+      (0, import_chunk_LDSE47Y2.export_xml)("presence", { to: `${this.address}/${this.nickname}`, type: "unavailable" })
     );
     this.#forgetSession();
   }
   /** @param {Connection} connection */
   async #enter(connection) {
     try {
-      await this.describe(connection).catch(import_chunk_5ZNTCJZH.expectReturn);
+      await this.describe(connection).catch(import_chunk_NN3KIIYZ.expectReturn);
       if (!this.wantsJoin) return;
-      await this.join(connection).catch(import_chunk_5ZNTCJZH.expectReturn);
+      await this.join(connection).catch(import_chunk_NN3KIIYZ.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
-      if ((0, import_chunk_5ZNTCJZH.reasonOf)(error).code === "gone") {
+      if ((0, import_chunk_NN3KIIYZ.reasonOf)(error).code === "gone") {
         this.isGone = true;
-        this.#groups.noteGone(this).catch(import_chunk_5ZNTCJZH.logUnexpected);
+        this.#groups.noteGone(this).catch(import_chunk_NN3KIIYZ.logUnexpected);
       }
-      if ((0, import_chunk_5ZNTCJZH.isPermanent)(error)) this.learn({ isRemoved: true });
+      if ((0, import_chunk_NN3KIIYZ.isPermanent)(error)) this.learn({ isRemoved: true });
       throw error;
     }
   }
   /** @param {Connection} connection */
   async #stayIn(connection) {
     if (this.#joined === connection && !this.isLocal) {
-      await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING }), `${this.address}/${this.nickname}`).catch((error) => {
-        (0, import_chunk_5ZNTCJZH.ignoreRefusal)(error);
+      await connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("ping", { xmlns: import_chunk_NN3KIIYZ.PING }), `${this.address}/${this.nickname}`).catch((error) => {
+        (0, import_chunk_NN3KIIYZ.ignoreRefusal)(error);
         if (!["service-unavailable", "feature-not-implemented"].includes(error.code))
           this.#forgetSession();
       });
@@ -2398,21 +2398,21 @@ var Group = class {
 var INVITATIONS_MAX = 100;
 var Groups = class {
   /** The address of a group whose description or membership has changed. @type {Signal<string>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   /** The address of a group for which the server's list or the right to read may have changed. @type {Signal<string>} */
-  outdated = new import_chunk_NBNIUYZZ.Signal();
+  outdated = new import_chunk_LDSE47Y2.Signal();
   /** The address of a group whose messages now arrive live. @type {Signal<string>} */
-  entered = new import_chunk_NBNIUYZZ.Signal();
+  entered = new import_chunk_LDSE47Y2.Signal();
   /** The address of a group whose bookmark now hides its history. @type {Signal<string>} */
-  cleared = new import_chunk_NBNIUYZZ.Signal();
+  cleared = new import_chunk_LDSE47Y2.Signal();
   /** @type {Signal<string>} */
-  membersChanged = new import_chunk_NBNIUYZZ.Signal();
+  membersChanged = new import_chunk_LDSE47Y2.Signal();
   /** The address of a group of which the conversation list now names the user as a member. @type {Signal<string>} */
-  listed = new import_chunk_NBNIUYZZ.Signal();
+  listed = new import_chunk_LDSE47Y2.Signal();
   /** A known group to which an invitation has arrived. @type {Signal<Group>} */
-  invited = new import_chunk_NBNIUYZZ.Signal();
+  invited = new import_chunk_LDSE47Y2.Signal();
   /** The address of a group whose invitation waits for `releaseInvitations`. @type {Signal<string>} */
-  held = new import_chunk_NBNIUYZZ.Signal();
+  held = new import_chunk_LDSE47Y2.Signal();
   /** Whether the conversation list names the groups of this server. A host without an archive has no list. */
   areNamed = true;
   /** @type {Map<string, Group>} */
@@ -2430,13 +2430,13 @@ var Groups = class {
     this.#session = session;
     session.loaders.push((connection) => this.#load(connection));
     session.online.on(() => this.all().forEach((group) => group.update()));
-    const naming = new import_chunk_5ZNTCJZH.Job(session, (connection) => this.#describeInvitations(connection));
+    const naming = new import_chunk_NN3KIIYZ.Job(session, (connection) => this.#describeInvitations(connection));
     for (const on of [session.online.on, session.storage.invitations.subscribe])
       on(() => naming.schedule());
     session.storage.invitations.subscribe(() => this.#applyInvitations());
     session.stanzas.on((stanza) => {
       if (stanza.is("presence"))
-        this.#groups.get((0, import_chunk_NBNIUYZZ.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
+        this.#groups.get((0, import_chunk_LDSE47Y2.bare)(stanza.attrs.from ?? ""))?.receivePresence(stanza);
       if (!stanza.is("message") || stanza.attrs.type === "error") return;
       if (session.isFromAccount(stanza)) this.#receiveBookmarks(stanza);
       else this.#receiveNotice(stanza);
@@ -2458,7 +2458,7 @@ var Groups = class {
   }
   /** The group, if the address is known to be one. @param {string} address */
   find(address) {
-    const isLocal = address === (0, import_chunk_NBNIUYZZ.bare)(address) && (0, import_chunk_NBNIUYZZ.domainOf)(address) === this.#session.services?.rooms;
+    const isLocal = address === (0, import_chunk_LDSE47Y2.bare)(address) && (0, import_chunk_LDSE47Y2.domainOf)(address) === this.#session.services?.rooms;
     return isLocal ? this.get(address) : this.#groups.get(address);
   }
   /** @param {Invitation} invitation */
@@ -2486,7 +2486,7 @@ var Groups = class {
     if (group.marks?.deleted !== deleted) this.cleared.emit(address);
     if (nickname && isRenamed) group.rename(nickname);
     group.update();
-    this.removeInvitation(address).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    this.removeInvitation(address).catch(import_chunk_NN3KIIYZ.logUnexpected);
     this.changed.emit(address);
     this.outdated.emit(address);
   }
@@ -2499,14 +2499,14 @@ var Groups = class {
     const { connection } = this.#session;
     if (!connection || isLocal || !bookmark || !wantsJoin) return;
     const extensions = bookmark.getChild("extensions");
-    const others = extensions?.getChildElements().filter((one) => !one.is("gone", import_chunk_5ZNTCJZH.EIDER_CLIENT));
-    const marked = (0, import_chunk_NBNIUYZZ.export_xml)(
+    const others = extensions?.getChildElements().filter((one) => !one.is("gone", import_chunk_NN3KIIYZ.EIDER_CLIENT));
+    const marked = (0, import_chunk_LDSE47Y2.export_xml)(
       "conference",
       { ...bookmark.attrs, autojoin: false },
       bookmark.getChildElements().filter((child) => child !== extensions),
-      (0, import_chunk_NBNIUYZZ.export_xml)("extensions", {}, others, (0, import_chunk_NBNIUYZZ.export_xml)("gone", { xmlns: import_chunk_5ZNTCJZH.EIDER_CLIENT }))
+      (0, import_chunk_LDSE47Y2.export_xml)("extensions", {}, others, (0, import_chunk_LDSE47Y2.export_xml)("gone", { xmlns: import_chunk_NN3KIIYZ.EIDER_CLIENT }))
     );
-    await (0, import_chunk_DITDNYCI.publishPrivate)(connection, import_chunk_5ZNTCJZH.BOOKMARKS, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id: address }, marked));
+    await (0, import_chunk_LDSE47Y2.publishPrivate)(connection, import_chunk_NN3KIIYZ.BOOKMARKS, (0, import_chunk_LDSE47Y2.export_xml)("item", { id: address }, marked));
     this.setBookmark(address, marked);
   }
   /**
@@ -2524,8 +2524,8 @@ var Groups = class {
   /** @param {Connection} connection */
   async #loadSubscriptions(connection) {
     const { cache, services } = this.#session;
-    const request = (0, import_chunk_NBNIUYZZ.export_xml)("subscriptions", { xmlns: import_chunk_5ZNTCJZH.MUCSUB });
-    const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_5ZNTCJZH.ignoreRefusal) : void 0;
+    const request = (0, import_chunk_LDSE47Y2.export_xml)("subscriptions", { xmlns: import_chunk_NN3KIIYZ.MUCSUB });
+    const result = services?.rooms ? await cache.get(connection, request, services.rooms).catch(import_chunk_NN3KIIYZ.ignoreRefusal) : void 0;
     const nicknames = new Map(
       result?.getChildren("subscription").map(({ attrs }) => [this.get(attrs.jid ?? ""), attrs.nick ?? ""])
     );
@@ -2534,19 +2534,19 @@ var Groups = class {
   }
   /** A group without a bookmark is joined only after the list has been compared. @param {Connection} connection */
   async #load(connection) {
-    const items = await (0, import_chunk_DITDNYCI.itemsOf)(
-      this.#session.cache.get(connection, (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: import_chunk_5ZNTCJZH.BOOKMARKS })))
+    const items = await (0, import_chunk_LDSE47Y2.itemsOf)(
+      this.#session.cache.get(connection, (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: import_chunk_NN3KIIYZ.BOOKMARKS })))
     );
     const bookmarks = new Map(
       items.map((item) => [
         this.get(item.attrs.id ?? ""),
-        item.getChild("conference", import_chunk_5ZNTCJZH.BOOKMARKS)
+        item.getChild("conference", import_chunk_NN3KIIYZ.BOOKMARKS)
       ])
     );
     for (const group of this.all()) {
       group.learn({ bookmark: bookmarks.get(group), listing: void 0 });
       if (group.bookmark && group.wantsJoin)
-        this.removeInvitation(group.address).catch(import_chunk_5ZNTCJZH.logUnexpected);
+        this.removeInvitation(group.address).catch(import_chunk_NN3KIIYZ.logUnexpected);
     }
   }
   #applyInvitations() {
@@ -2559,24 +2559,24 @@ var Groups = class {
   }
   /** @param {Element} stanza */
   #receiveBookmarks(stanza) {
-    for (const change of (0, import_chunk_DITDNYCI.eventOf)(stanza, import_chunk_5ZNTCJZH.BOOKMARKS)?.getChildElements() ?? []) {
-      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_5ZNTCJZH.BOOKMARKS));
+    for (const change of (0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.BOOKMARKS)?.getChildElements() ?? []) {
+      this.setBookmark(change.attrs.id ?? "", change.getChild("conference", import_chunk_NN3KIIYZ.BOOKMARKS));
     }
   }
   /** @param {Element} stanza */
   #receiveNotice(stanza) {
     const group = this.find(stanza.attrs.from ?? "");
     if (!group || !group.isLocal && group.membership === "left") return;
-    const notice = (0, import_chunk_DITDNYCI.eventOf)(stanza, import_chunk_5ZNTCJZH.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
-    const isAboutMembers = notice?.getChild("members-changed", import_chunk_5ZNTCJZH.EIDER_MEMBERSHIP);
+    const notice = (0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.MUCSUB_CONFIG)?.getChild("item")?.getChild("message");
+    const isAboutMembers = notice?.getChild("members-changed", import_chunk_NN3KIIYZ.EIDER_MEMBERSHIP);
     const source = isAboutMembers ? notice : stanza;
-    const items = source?.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChildren("item") ?? [];
+    const items = source?.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChildren("item") ?? [];
     for (const { jid, affiliation } of items.map(({ attrs }) => attrs))
       group.members.apply({ jid, affiliation }, this.account, true);
     if (isAboutMembers && items.length === 0) group.members.forget();
     if (isAboutMembers) return group.noteMembers();
     if (items.length > 0) group.noteMembers();
-    const change = (0, import_chunk_DITDNYCI.eventOf)(stanza, import_chunk_5ZNTCJZH.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
+    const change = (0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.MUCSUB_SUBSCRIBERS)?.getChild("item")?.getChildElements()[0];
     if (change?.attrs.jid === this.account) {
       group.nickname = change.attrs.nick ?? group.nickname;
       group.learn({
@@ -2588,17 +2588,17 @@ var Groups = class {
       this.outdated.emit(group.address);
     }
     const { connection } = this.#session;
-    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER)?.getChild("status");
-    if (!isReconfigured && !(0, import_chunk_DITDNYCI.eventOf)(stanza, import_chunk_5ZNTCJZH.MUCSUB_CONFIG)) return;
+    const isReconfigured = stanza.attrs.type === "groupchat" && stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER)?.getChild("status");
+    if (!isReconfigured && !(0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.MUCSUB_CONFIG)) return;
     group.members.forget();
-    if (connection) group.describe(connection).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    if (connection) group.describe(connection).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
   /** Asking a remote group would tell a stranger that the user is online. @param {Connection} connection */
   async #describeInvitations(connection) {
     const { storage, services } = this.#session;
     for (const { group, isMember: known2 } of storage.invitations.get()) {
-      if (known2 !== void 0 || (0, import_chunk_NBNIUYZZ.domainOf)(group) !== services?.rooms) continue;
-      const { name, features = [] } = await (0, import_chunk_EU2TAQKI.describe)(connection, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal) ?? {};
+      if (known2 !== void 0 || (0, import_chunk_LDSE47Y2.domainOf)(group) !== services?.rooms) continue;
+      const { name, features = [] } = await (0, import_chunk_IQNVZRS3.describe)(connection, group).catch(import_chunk_NN3KIIYZ.ignoreRefusal) ?? {};
       const isMember = features.includes("muc_membersonly") && !features.includes("muc_passwordprotected");
       if (this.#session.isStopped) return;
       await storage.invitations.update(
@@ -2608,7 +2608,7 @@ var Groups = class {
   }
   /** The server delivers an invitation only once, so the device stores it. @param {Element} outer */
   #receiveInvitation(outer) {
-    const stanza = (0, import_chunk_NBNIUYZZ.unwrap)(outer, this.account);
+    const stanza = (0, import_chunk_LDSE47Y2.unwrap)(outer, this.account);
     const invitation = stanza && stanza.attrs.type !== "groupchat" && readInvitation(stanza);
     if (!invitation || invitation.from === this.account || this.#session.isStopped) return;
     const { group, from, isDirect } = invitation;
@@ -2633,16 +2633,16 @@ var Groups = class {
     const isUnlisted = known2?.isLocal && this.areNamed && known2.membership === "none";
     if (known2?.bookmark || isUnlisted) this.outdated.emit(invitation.group);
     if (known2) this.invited.emit(known2);
-    this.addInvitation(invitation).then(() => known2?.update(), import_chunk_5ZNTCJZH.logUnexpected);
+    this.addInvitation(invitation).then(() => known2?.update(), import_chunk_NN3KIIYZ.logUnexpected);
   }
 };
 function readInvitation(stanza) {
-  const sender = (0, import_chunk_NBNIUYZZ.bare)(stanza.attrs.from ?? "");
-  const mediated = stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER);
+  const sender = (0, import_chunk_LDSE47Y2.bare)(stanza.attrs.from ?? "");
+  const mediated = stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER);
   const invite = mediated?.getChild("invite");
   if (invite?.attrs.from) {
     const password2 = mediated?.getChildText("password") ?? void 0;
-    const from = (0, import_chunk_NBNIUYZZ.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_NBNIUYZZ.bare)(invite.attrs.from);
+    const from = (0, import_chunk_LDSE47Y2.bare)(invite.attrs.from) === sender ? invite.attrs.from : (0, import_chunk_LDSE47Y2.bare)(invite.attrs.from);
     return {
       group: sender,
       from,
@@ -2650,9 +2650,9 @@ function readInvitation(stanza) {
       password: password2
     };
   }
-  const { jid, reason, password } = stanza.getChild("x", import_chunk_5ZNTCJZH.DIRECT_INVITATION)?.attrs ?? {};
+  const { jid, reason, password } = stanza.getChild("x", import_chunk_NN3KIIYZ.DIRECT_INVITATION)?.attrs ?? {};
   if (!jid) return void 0;
-  return { group: (0, import_chunk_NBNIUYZZ.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
+  return { group: (0, import_chunk_LDSE47Y2.bare)(jid).toLowerCase(), from: sender, reason, password, isDirect: true };
 }
 var ARCHIVE_ROWS = 20;
 function followInviters({ session, groups, contacts, entries }) {
@@ -2684,7 +2684,7 @@ function followInviters({ session, groups, contacts, entries }) {
     await groups.addInvitation(missing);
     if (group.bookmark) await groups.removeInvitation(group.address);
   }
-  const job = new import_chunk_5ZNTCJZH.Job(session, async (connection) => {
+  const job = new import_chunk_NN3KIIYZ.Job(session, async (connection) => {
     const unanswered = groups.all().filter((group) => group.isUnanswered);
     if (trustsAnybody)
       return unanswered.forEach((group) => group.learn({ isInviterTrusted: true }));
@@ -2707,14 +2707,14 @@ function questionFor(group) {
   return { group: group.address, from: group.address, isDirect: true };
 }
 async function readArchivedInvitation(connection, group) {
-  const filter = (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: import_chunk_5ZNTCJZH.MAM, with: group });
-  const paging = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_NBNIUYZZ.export_xml)("before"));
-  const page = await (0, import_chunk_EU2TAQKI.collect)(
+  const filter = (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: import_chunk_NN3KIIYZ.MAM, with: group });
+  const paging = (0, import_chunk_LDSE47Y2.export_xml)("set", { xmlns: import_chunk_NN3KIIYZ.RSM }, (0, import_chunk_LDSE47Y2.export_xml)("max", {}, `${ARCHIVE_ROWS}`), (0, import_chunk_LDSE47Y2.export_xml)("before"));
+  const page = await (0, import_chunk_IQNVZRS3.collect)(
     connection,
     "set",
     connection.account,
-    (queryid) => (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MAM, queryid }, filter, paging)
-  ).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    (queryid) => (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.MAM, queryid }, filter, paging)
+  ).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   const invitations = page?.results.flatMap((result) => {
     const message = result.getChild("result")?.getChild("forwarded")?.getChild("message");
     return message?.attrs.from === group && readInvitation(message) || [];
@@ -2729,7 +2729,7 @@ function waitInRemoteGroups({ session, groups, entries, outbox }, hasPush) {
     if (remote.length === 0 || hasPush.get() === false) return false;
     return remote.some((group) => group.info) ? hasPush.get() : void 0;
   }
-  const job = new import_chunk_5ZNTCJZH.Job(session, async (connection) => {
+  const job = new import_chunk_NN3KIIYZ.Job(session, async (connection) => {
     const waits = shouldWait();
     if (waits === void 0 || !entries.isCurrent || session.isLoggingOut) return;
     if (waits !== Boolean(device.get()?.waits))
@@ -2749,12 +2749,12 @@ var PREDICTED_HASH = "000000000001";
 function isOrdinary({ session, groups, contacts, entries }, { record, stanza, isDelayed }) {
   if (!stanza || isDelayed || record.kind !== "message") return false;
   const { conversation, content, nickname, sender } = record;
-  if (!(0, import_chunk_NBNIUYZZ.storedTime)(stanza, record.ids.stanza)) return false;
+  if (!(0, import_chunk_LDSE47Y2.storedTime)(stanza, record.ids.stanza)) return false;
   const hasContent = stanza.getChildText("body") || content.encryption || content.data;
   const isUnreadable = content.unsupported && (session.cipher || content.unsupported === "call");
   if (!hasContent || isUnreadable || content.invitesTo) return false;
   const group = groups.find(conversation);
-  if (!group) return stanza.attrs.type !== "headline" && !stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER);
+  if (!group) return stanza.attrs.type !== "headline" && !stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER);
   if (nickname && !sender && group.showsAddresses) return false;
   if (contacts.blocked.get().includes(`${conversation}/${nickname}`)) return false;
   const [message] = fold([record]);
@@ -2762,7 +2762,7 @@ function isOrdinary({ session, groups, contacts, entries }, { record, stanza, is
     group.nickname,
     group.bookmark?.getChildText("nick"),
     entries.get(conversation)?.group?.subscribedAs
-  ].some((one) => message && (0, import_chunk_NBNIUYZZ.mentionsUser)(message, session.account, group, one));
+  ].some((one) => message && (0, import_chunk_LDSE47Y2.mentionsUser)(message, session.account, group, one));
 }
 function predict(entry, changes) {
   if (!entry.version || entry.left || entry.markedUnread || entry.group?.isDeleted) return;
@@ -2771,8 +2771,8 @@ function predict(entry, changes) {
 }
 function withMessage(entry, record) {
   const { latest, isGroup, isInvitation } = entry;
-  const isOwn = record.author === import_chunk_NBNIUYZZ.OWN;
-  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_NBNIUYZZ.OWN) && record.time - latest.time < CROSSING_MS;
+  const isOwn = record.author === import_chunk_LDSE47Y2.OWN;
+  const mayCross = !isGroup && latest && isOwn !== (latest.author === import_chunk_LDSE47Y2.OWN) && record.time - latest.time < CROSSING_MS;
   if (mayCross || isInvitation || isGroup !== record.isGroup) return void 0;
   const kept = record.isAutomatic ? entry.unread : 0;
   const unread = isOwn ? kept : Math.min(entry.unread + 1, UNREAD_MAX);
@@ -2785,16 +2785,16 @@ function withMessage(entry, record) {
   });
 }
 function withMark(entry, later) {
-  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_NBNIUYZZ.OWN).length);
+  const unread = Math.min(entry.unread, later.filter(({ author }) => author !== import_chunk_LDSE47Y2.OWN).length);
   if (unread === entry.unread && !entry.markedUnread) return entry;
   if (unread > 0 && entry.mentioned) return void 0;
   return predict(entry, { unread, mentioned: void 0 });
 }
 var LIST_PARTS = 16;
-var Stored = class extends import_chunk_NBNIUYZZ.Value {
+var Stored = class extends import_chunk_LDSE47Y2.Value {
   #store;
   #empty;
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   /** @param {Store} store @param {string} key @param {T} empty */
   constructor(store, key, empty) {
     super(empty);
@@ -2813,7 +2813,7 @@ var Stored = class extends import_chunk_NBNIUYZZ.Value {
       await this.#store.update(this.key, (bytes) => {
         value = change(this.#decode(bytes));
         const json = JSON.stringify(value);
-        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_NBNIUYZZ.utf8)(json);
+        return json === JSON.stringify(this.#empty) ? void 0 : (0, import_chunk_LDSE47Y2.utf8)(json);
       });
       this.set(value);
     });
@@ -2823,7 +2823,7 @@ var Stored = class extends import_chunk_NBNIUYZZ.Value {
   }
   /** Unlike `update`, this does not read the old value, which may be large or damaged. @param {T} value */
   replace(value) {
-    const bytes = value === this.#empty ? void 0 : (0, import_chunk_NBNIUYZZ.utf8)(JSON.stringify(value));
+    const bytes = value === this.#empty ? void 0 : (0, import_chunk_LDSE47Y2.utf8)(JSON.stringify(value));
     return this.#inTurn(() => this.#store.update(this.key, () => bytes));
   }
   /** Like `clear`, for a value that may be damaged. */
@@ -2837,7 +2837,7 @@ var Stored = class extends import_chunk_NBNIUYZZ.Value {
   }
   /** @param {Uint8Array | undefined} bytes @returns {T} */
   #decode(bytes) {
-    return bytes ? this.fromStore(JSON.parse((0, import_chunk_NBNIUYZZ.fromUtf8)(bytes))) : this.#empty;
+    return bytes ? this.fromStore(JSON.parse((0, import_chunk_LDSE47Y2.fromUtf8)(bytes))) : this.#empty;
   }
 };
 var StoredOutbox = class extends Stored {
@@ -2924,7 +2924,7 @@ var AccountStorage = class {
   /** @param {Options['token']} token */
   async open(token) {
     const share = await this.#store.share?.(this.#account, (key) => {
-      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.#values.find((value) => value.key === key)?.load().catch(import_chunk_NN3KIIYZ.logUnexpected);
     });
     this.#share = share;
     this.tab = share?.tab ?? 1;
@@ -2935,8 +2935,8 @@ var AccountStorage = class {
     }
     await this.device.update(
       (device) => device ?? {
-        id: token?.device ?? (0, import_chunk_NBNIUYZZ.randomId)(),
-        tag: (0, import_chunk_NBNIUYZZ.randomId)().slice(0, 8),
+        id: token?.device ?? (0, import_chunk_LDSE47Y2.randomId)(),
+        tag: (0, import_chunk_LDSE47Y2.randomId)().slice(0, 8),
         tokens: token ? [token.secret] : []
       }
     );
@@ -3058,7 +3058,7 @@ var SavedList = class {
       };
       return storage.list[number].replace(part);
     });
-    await Promise.all(writes).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    await Promise.all(writes).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
 };
 var bucketOf = (version) => version.slice(0, 2);
@@ -3081,7 +3081,7 @@ async function compare(connection, known2) {
   do {
     const result = await connection.request(
       "get",
-      (0, import_chunk_NBNIUYZZ.export_xml)("compare", { xmlns: import_chunk_5ZNTCJZH.CONVERSATIONS, groups: "all", start }, sums)
+      (0, import_chunk_LDSE47Y2.export_xml)("compare", { xmlns: import_chunk_NN3KIIYZ.CONVERSATIONS, groups: "all", start }, sums)
     );
     for (const bucket of result?.getChildren("bucket") ?? []) {
       buckets.add(bucket.attrs.id);
@@ -3109,13 +3109,13 @@ var Entries = class {
   /** It is undefined until the store or the server has supplied a list. @type {Map<string, Entry> | undefined} */
   all;
   /** The addresses of entries that were read or removed. @type {Signal<string[]>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   /** The address of an entry that was changed without a request. @type {Signal<string>} */
-  predicted = new import_chunk_NBNIUYZZ.Signal();
+  predicted = new import_chunk_LDSE47Y2.Signal();
   /** A new connection has compared the copy. @type {Signal<void>} */
-  compared = new import_chunk_NBNIUYZZ.Signal();
+  compared = new import_chunk_LDSE47Y2.Signal();
   /** Stale entries have been read. @type {Signal<void>} */
-  settled = new import_chunk_NBNIUYZZ.Signal();
+  settled = new import_chunk_LDSE47Y2.Signal();
   saved;
   #groups;
   #contacts;
@@ -3149,7 +3149,7 @@ var Entries = class {
   constructor({ session, groups, contacts }) {
     this.#contacts = contacts;
     this.#groups = groups;
-    this.#job = new import_chunk_5ZNTCJZH.Job(session, (connection) => this.#update(connection));
+    this.#job = new import_chunk_NN3KIIYZ.Job(session, (connection) => this.#update(connection));
     this.saved = new SavedList(session);
     const restored = this.saved.load().then((entries) => this.#restore(entries));
     session.loaders.push(async (connection) => {
@@ -3158,7 +3158,7 @@ var Entries = class {
       this.#recent.clear();
       connection.congested.on(() => this.refreshAll(VERIFY_MS));
       this.#firstPage = this.#versions() ? void 0 : inboxPage(connection);
-      this.#firstPage?.catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.#firstPage?.catch(import_chunk_NN3KIIYZ.logUnexpected);
     });
     session.online.on(() => this.#job.schedule());
   }
@@ -3190,7 +3190,7 @@ var Entries = class {
   /** Whether a message is known to be somebody else's. @param {string} address @param {string} id Its stanza-id. */
   isForeign(address, id) {
     const latest = this.get(address)?.latest;
-    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_NBNIUYZZ.OWN;
+    const isLatest = latest?.ids.stanza === id && latest.author !== import_chunk_LDSE47Y2.OWN;
     return isLatest || this.#foreign.has(`${address} ${id}`);
   }
   /** Whether nothing is known to be unread, nor to have changed. @param {string} address */
@@ -3222,7 +3222,7 @@ var Entries = class {
     const place = recent.findIndex(({ ids }) => ids.stanza === record.ids.stanza);
     if (place >= 0) return void (place < recent.length - 1 && this.refresh(address));
     if (this.#foreign.size >= FOREIGN_MAX) this.#foreign.clear();
-    if (record.author !== import_chunk_NBNIUYZZ.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
+    if (record.author !== import_chunk_LDSE47Y2.OWN) this.#foreign.add(`${address} ${record.ids.stanza}`);
     if (!this.isStale(address) || this.#recent.has(address))
       this.#recent.set(address, [...recent.slice(-UNREAD_MAX), record]);
     if (this.#reading.has(address) && !this.#stale.has(address)) this.#keepArrived(record);
@@ -3316,7 +3316,7 @@ var Entries = class {
     this.#isComparing = this.#isComplete = true;
     try {
       const known2 = this.#versions();
-      const differences = known2 && await compare(connection, known2).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      const differences = known2 && await compare(connection, known2).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
       if (differences) {
         await this.#groups.noteList(connection, true);
         for (const address of differences.changed) {
@@ -3340,7 +3340,7 @@ var Entries = class {
   async #readAll(connection, firstPage = this.#firstPage) {
     this.#firstPage = void 0;
     this.#recent.clear();
-    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const list = await readInbox(connection, this.#groups, firstPage).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     if (!list) await this.#groups.noteList(connection, false);
     const { entries = /* @__PURE__ */ new Map(), isComplete = true, pages = 1 } = list ?? {};
     const missing = [...this.all?.keys() ?? []].filter(
@@ -3387,7 +3387,7 @@ var Entries = class {
   /** @param {Connection} connection @param {string[]} addresses @param {Set<MessageRecord>} covered */
   async #read(connection, addresses, covered) {
     const request = inboxPage(connection, { addresses });
-    const page = await request.catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const page = await request.catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     if (!page) {
       this.#isComparing = true;
       await this.#readAll(connection, request).finally(() => this.#isComparing = false);
@@ -3449,7 +3449,7 @@ var END_OF_IMAGE = 217;
 var FIRST_APPLICATION = 224;
 var COLOURS = /^(JFIF|ICC_PROFILE|Adobe)/;
 var ORIENTATION = /^Exif[^]*?(?:\x01\x12\0\x03\0\0\0\x01\0|\x12\x01\x03\0\x01\0\0\0)([\x01-\x08])/;
-var exifWith = (orientation) => (0, import_chunk_NBNIUYZZ.fromBinary)(
+var exifWith = (orientation) => (0, import_chunk_LDSE47Y2.fromBinary)(
   `ÿá\0"Exif\0\0MM\0*\0\0\0\b\0\0\0\0\0\0${orientation}\0\0\0\0\0\0`
 );
 function withoutRanges(bytes, ranges) {
@@ -3476,7 +3476,7 @@ function jpegWithoutMetadata(bytes) {
     const hasLength = code > 1 && code !== MARKER && (code & 248) !== 208;
     const end = hasLength ? at + 2 + bytes[at + 2] * 256 + bytes[at + 3] : at + 1;
     if (!(end <= bytes.length)) break;
-    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_NBNIUYZZ.binary)(bytes.subarray(at + 4, end));
+    const content = hasLength && code >= FIRST_APPLICATION && (0, import_chunk_LDSE47Y2.binary)(bytes.subarray(at + 4, end));
     if (content !== false && !COLOURS.test(content)) {
       const orientation = ORIENTATION.exec(content)?.[1];
       ranges.push({
@@ -3499,7 +3499,7 @@ var SIGNS = [
   /[+-]\d\d\.\d{3,}[+-]\d{3}\.\d{3,}([+-][\d.]+)?\//
 ];
 var namesLocation = (text) => SIGNS.some((sign) => sign.test(text));
-var cannotRemove = (kind) => new import_chunk_5ZNTCJZH.ChatError(
+var cannotRemove = (kind) => new import_chunk_NN3KIIYZ.ChatError(
   "cannot-remove-location",
   `This ${kind} may reveal where it was recorded, and that cannot be removed.`
 );
@@ -3544,13 +3544,13 @@ function blankMotion(bytes) {
   for (let start = 0, size = 8; size >= 8 && start + 16 <= bytes.length; start += size) {
     const isLong = view.getUint32(start) === 1;
     size = view.getUint32(isLong ? start + 12 : start) || bytes.length - start;
-    if (MOTION_BOX.test((0, import_chunk_NBNIUYZZ.binary)(bytes.subarray(start + 4, start + 8))))
-      bytes.fill(0, start + (isLong ? 16 : 8), start + size).set((0, import_chunk_NBNIUYZZ.fromBinary)("free"), start + 4);
+    if (MOTION_BOX.test((0, import_chunk_LDSE47Y2.binary)(bytes.subarray(start + 4, start + 8))))
+      bytes.fill(0, start + (isLong ? 16 : 8), start + size).set((0, import_chunk_LDSE47Y2.fromBinary)("free"), start + 4);
   }
 }
 function withBlankLocation(original) {
   const bytes = new Uint8Array(original);
-  const text = (0, import_chunk_NBNIUYZZ.binary)(bytes);
+  const text = (0, import_chunk_LDSE47Y2.binary)(bytes);
   if (PHOTO_BRAND.test(text)) blankMotion(bytes);
   for (const { index } of text.matchAll(TIFF)) {
     try {
@@ -3560,14 +3560,14 @@ function withBlankLocation(original) {
   }
   for (const { 0: xmp, 1: ending, index } of text.matchAll(XMP))
     if (ending && namesLocation(xmp)) bytes.fill(32, index, index + xmp.length);
-  if (namesLocation((0, import_chunk_NBNIUYZZ.binary)(bytes))) throw cannotRemove("photo");
+  if (namesLocation((0, import_chunk_LDSE47Y2.binary)(bytes))) throw cannotRemove("photo");
   return bytes;
 }
 function pngWithoutMetadata(bytes) {
   const ranges = [];
   for (let start = 8, end; start + 12 <= bytes.length; start = end) {
     end = start + 12 + viewOf(bytes).getUint32(start);
-    if (PNG_METADATA.test((0, import_chunk_NBNIUYZZ.binary)(bytes.subarray(start + 4, start + 12))))
+    if (PNG_METADATA.test((0, import_chunk_LDSE47Y2.binary)(bytes.subarray(start + 4, start + 12))))
       ranges.push({ start, end });
   }
   return withoutRanges(bytes, ranges);
@@ -3575,7 +3575,7 @@ function pngWithoutMetadata(bytes) {
 function webpWithoutMetadata(original) {
   const bytes = new Uint8Array(original);
   for (let start = 12; start + 8 < bytes.length; ) {
-    const name = (0, import_chunk_NBNIUYZZ.binary)(bytes.subarray(start, start + 4));
+    const name = (0, import_chunk_LDSE47Y2.binary)(bytes.subarray(start, start + 4));
     const size = viewOf(bytes).getUint32(start + 4, true);
     if (name === "VP8X") bytes[start + 8] &= ~12;
     if (name === "EXIF" || name === "XMP ")
@@ -3586,7 +3586,7 @@ function webpWithoutMetadata(original) {
 }
 var jpegWithoutLocation = (bytes) => jpegWithoutMetadata(bytes) ?? withBlankLocation(bytes);
 function removerFor(bytes) {
-  const header = (0, import_chunk_NBNIUYZZ.binary)(bytes.subarray(0, PHOTO_HEADER_BYTES));
+  const header = (0, import_chunk_LDSE47Y2.binary)(bytes.subarray(0, PHOTO_HEADER_BYTES));
   if (header.startsWith("PNG")) return pngWithoutMetadata;
   if (/^RIFF.{4}WEBP/s.test(header)) return webpWithoutMetadata;
   if (header.startsWith("ÿØÿ")) return jpegWithoutLocation;
@@ -3598,7 +3598,7 @@ var NAME_CHARACTERS = 255;
 var CACHE_MS = 3e5;
 var Profiles = class {
   /** An address whose profile may have changed. @type {Signal<string>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   #session;
   /** The hashes of pictures (XEP-0153), by address. @type {Map<string, string>} */
   #hashes = /* @__PURE__ */ new Map();
@@ -3631,16 +3631,16 @@ var Profiles = class {
   /** @param {Element} stanza */
   #receive(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_NBNIUYZZ.bare)(from);
-    const fromGroup = stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER);
+    const address = (0, import_chunk_LDSE47Y2.bare)(from);
+    const fromGroup = stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER);
     if (type === "groupchat" && from === address && fromGroup?.getChild("status"))
       this.changed.emit(address);
     const name = type === "subscribe" && nameIn(stanza);
-    if (name && (0, import_chunk_NBNIUYZZ.domainOf)(address) !== (0, import_chunk_NBNIUYZZ.domainOf)(this.#session.account)) {
+    if (name && (0, import_chunk_LDSE47Y2.domainOf)(address) !== (0, import_chunk_LDSE47Y2.domainOf)(this.#session.account)) {
       this.#introductions.set(address, name);
       this.changed.emit(address);
     }
-    const hash = stanza.getChild("x", import_chunk_5ZNTCJZH.VCARD_UPDATE)?.getChild("photo")?.text();
+    const hash = stanza.getChild("x", import_chunk_NN3KIIYZ.VCARD_UPDATE)?.getChild("photo")?.text();
     if (fromGroup || hash === void 0 || hash === (this.#hashes.get(address) ?? "")) return;
     this.#hashes.set(address, hash);
     if (this.#cache.has(address)) this.changed.emit(address);
@@ -3660,9 +3660,9 @@ var Profiles = class {
   }
   /** @param {string} address */
   async nickname(address) {
-    if ((0, import_chunk_NBNIUYZZ.domainOf)(address) === this.#session.services?.rooms) return void 0;
-    const items = await (0, import_chunk_DITDNYCI.itemsOf)(
-      this.#read(address, (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: import_chunk_5ZNTCJZH.NICKNAME })))
+    if ((0, import_chunk_LDSE47Y2.domainOf)(address) === this.#session.services?.rooms) return void 0;
+    const items = await (0, import_chunk_LDSE47Y2.itemsOf)(
+      this.#read(address, (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: import_chunk_NN3KIIYZ.NICKNAME })))
     );
     return nameIn(items.at(-1)) ?? this.#introductions.get(address);
   }
@@ -3672,20 +3672,20 @@ var Profiles = class {
    * @param {Profile} changes
    */
   async change(address, { name, picture }) {
-    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_NBNIUYZZ.export_xml)("restricted", { xmlns })] : [];
-    const changed = name === void 0 ? [] : [(0, import_chunk_NBNIUYZZ.export_xml)("FN", {}, name), ...restricted(import_chunk_5ZNTCJZH.EIDER_NAMES)];
+    const restricted = (xmlns) => address === this.#session.account ? [(0, import_chunk_LDSE47Y2.export_xml)("restricted", { xmlns })] : [];
+    const changed = name === void 0 ? [] : [(0, import_chunk_LDSE47Y2.export_xml)("FN", {}, name), ...restricted(import_chunk_NN3KIIYZ.EIDER_NAMES)];
     if (picture) {
       if (!PICTURE_TYPE.test(picture.type))
-        throw (0, import_chunk_5ZNTCJZH.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
+        throw (0, import_chunk_NN3KIIYZ.invalid)("A picture must be PNG, JPEG, GIF or WebP.");
       const bytes = new Uint8Array(await picture.arrayBuffer());
-      const data = btoa((0, import_chunk_NBNIUYZZ.binary)(photoWithoutLocation(bytes) ?? bytes));
-      const fields = [(0, import_chunk_NBNIUYZZ.export_xml)("TYPE", {}, picture.type), (0, import_chunk_NBNIUYZZ.export_xml)("BINVAL", {}, data)];
-      changed.push((0, import_chunk_NBNIUYZZ.export_xml)("PHOTO", {}, fields, restricted(import_chunk_5ZNTCJZH.EIDER_PHOTO)));
+      const data = btoa((0, import_chunk_LDSE47Y2.binary)(photoWithoutLocation(bytes) ?? bytes));
+      const fields = [(0, import_chunk_LDSE47Y2.export_xml)("TYPE", {}, picture.type), (0, import_chunk_LDSE47Y2.export_xml)("BINVAL", {}, data)];
+      changed.push((0, import_chunk_LDSE47Y2.export_xml)("PHOTO", {}, fields, restricted(import_chunk_NN3KIIYZ.EIDER_PHOTO)));
     }
     const kept = (await this.#card(address))?.getChildElements().filter((old) => !changed.some((field) => old.is(field.name)));
     await this.#session.request(
       "set",
-      (0, import_chunk_NBNIUYZZ.export_xml)("vCard", { xmlns: import_chunk_5ZNTCJZH.VCARD }, kept, changed),
+      (0, import_chunk_LDSE47Y2.export_xml)("vCard", { xmlns: import_chunk_NN3KIIYZ.VCARD }, kept, changed),
       address
     );
     this.changed.emit(address);
@@ -3699,7 +3699,7 @@ var Profiles = class {
   }
   /** @param {string} address */
   #card(address) {
-    return this.#read(address, (0, import_chunk_NBNIUYZZ.export_xml)("vCard", { xmlns: import_chunk_5ZNTCJZH.VCARD })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    return this.#read(address, (0, import_chunk_LDSE47Y2.export_xml)("vCard", { xmlns: import_chunk_NN3KIIYZ.VCARD })).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   }
 };
 var nameIn = (parent) => parent?.getChildText("nick")?.trim().slice(0, NAME_CHARACTERS) || void 0;
@@ -3707,7 +3707,7 @@ function readPicture(photo) {
   const type = photo?.getChildText("TYPE") ?? "";
   if (!PICTURE_TYPE.test(type)) return void 0;
   try {
-    return new Blob([(0, import_chunk_NBNIUYZZ.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
+    return new Blob([(0, import_chunk_LDSE47Y2.fromBase64)(photo?.getChildText("BINVAL") ?? "")], { type });
   } catch {
     return void 0;
   }
@@ -3720,7 +3720,7 @@ var Names = class {
   /** @type {Map<string, {name?: string, pictureUrl?: string, time: number}>} */
   #cache = /* @__PURE__ */ new Map();
   /** A caller often wants the names that the previous one is loading. */
-  #inTurn = (0, import_chunk_5ZNTCJZH.serial)();
+  #inTurn = (0, import_chunk_NN3KIIYZ.serial)();
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'contacts' | 'profiles'>} parts */
   constructor({ session, contacts, profiles }) {
     this.#session = session;
@@ -3754,14 +3754,14 @@ var Names = class {
   }
   /** @param {string} address */
   #isMissing(address) {
-    if (!address || address !== (0, import_chunk_NBNIUYZZ.bare)(address)) return false;
+    if (!address || address !== (0, import_chunk_LDSE47Y2.bare)(address)) return false;
     const cached = this.#cache.get(address);
     return !cached || Date.now() - cached.time > CACHE_MS && Boolean(this.#session.connection);
   }
   /** The server's names and pictures, without the cache. @param {string[]} addresses At most `PEOPLE_PER_REQUEST`. */
   async read(addresses) {
-    const items = addresses.map((jid) => (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid }));
-    const result = await this.#session.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("names", { xmlns: import_chunk_5ZNTCJZH.EIDER_NAMES }, items)).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const items = addresses.map((jid) => (0, import_chunk_LDSE47Y2.export_xml)("item", { jid }));
+    const result = await this.#session.request("get", (0, import_chunk_LDSE47Y2.export_xml)("names", { xmlns: import_chunk_NN3KIIYZ.EIDER_NAMES }, items)).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     return new Map(result?.getChildren("item").map(({ attrs }) => [attrs.jid, attrs]));
   }
   /** @param {string[]} addresses */
@@ -3769,14 +3769,14 @@ var Names = class {
     const found = await this.read(addresses);
     for (const address of addresses) {
       const { name, picture } = found.get(address) ?? {};
-      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_NBNIUYZZ.domainOf)(address) !== (0, import_chunk_NBNIUYZZ.domainOf)(this.#session.account);
+      const asksRemote = this.#contacts.has(address) && !this.#isNamedContact(address) && (0, import_chunk_LDSE47Y2.domainOf)(address) !== (0, import_chunk_LDSE47Y2.domainOf)(this.#session.account);
       const known2 = asksRemote ? this.#cache.get(address)?.name : void 0;
       this.#cache.set(address, {
         name: name ?? known2,
         pictureUrl: picture,
         time: Date.now()
       });
-      if (asksRemote && !name) this.#loadNickname(address).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      if (asksRemote && !name) this.#loadNickname(address).catch(import_chunk_NN3KIIYZ.logUnexpected);
     }
   }
   /** @param {string} address */
@@ -3801,7 +3801,7 @@ function followChanges(parts) {
     if (entry?.isGroup) {
       const { left, isAddedByUser } = entry;
       group.follow(entry.group, { listing: left ? "left" : "member", isAddedByUser });
-      if (group.isSubscribed) groups.removeInvitation(group.address).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      if (group.isSubscribed) groups.removeInvitation(group.address).catch(import_chunk_NN3KIIYZ.logUnexpected);
     } else if (groups.areNamed) {
       group.follow(void 0, { listing: void 0 });
     }
@@ -3814,7 +3814,7 @@ function followChanges(parts) {
   profiles.changed.on(refreshListed);
   contacts.blocked.subscribe(() => entries.refreshAll());
   session.stanzas.on((stanza) => {
-    const contact = stanza.getChild("query", import_chunk_5ZNTCJZH.ROSTER)?.getChild("item")?.attrs.jid;
+    const contact = stanza.getChild("query", import_chunk_NN3KIIYZ.ROSTER)?.getChild("item")?.attrs.jid;
     if (contact && session.isFromAccount(stanza)) refreshListed(contact);
   });
   groups.outdated.on((address) => entries.refresh(address));
@@ -3839,9 +3839,9 @@ function receive(parts, arrival, checkName) {
   const { record, stanza, isDelayed, isArchived } = arrival;
   if (!["message", "retraction", "reactions", "call"].includes(record.kind) || record.isStep)
     return;
-  if (record.kind === "reactions" && record.author === import_chunk_NBNIUYZZ.OWN) return;
+  if (record.kind === "reactions" && record.author === import_chunk_LDSE47Y2.OWN) return;
   const address = record.conversation;
-  if (!isArchived || (0, import_chunk_NBNIUYZZ.resourceOf)(address)) return unlisted.add(record);
+  if (!isArchived || (0, import_chunk_LDSE47Y2.resourceOf)(address)) return unlisted.add(record);
   const group = groups.find(address);
   if (group?.wantsJoin && !entries.get(address)?.isGroup) {
     if (!group.isPublic || !unlisted.summary(address).latest || entries.isStale(address))
@@ -3853,14 +3853,14 @@ function receive(parts, arrival, checkName) {
     entries.refresh(address);
   } else if (isOrdinary(parts, arrival)) {
     entries.append(record);
-    if (!group && record.author !== import_chunk_NBNIUYZZ.OWN) checkName(address);
+    if (!group && record.author !== import_chunk_LDSE47Y2.OWN) checkName(address);
   } else {
     entries.add(record, !isDelayed && Boolean(stanza || !entries.get(address)?.unread));
   }
 }
 function nameChecker({ session, contacts, profiles, names, entries }) {
   const senders = /* @__PURE__ */ new Set();
-  const job = new import_chunk_5ZNTCJZH.Job(session, async () => {
+  const job = new import_chunk_NN3KIIYZ.Job(session, async () => {
     const addresses = [...senders].slice(0, PEOPLE_PER_REQUEST);
     for (const address of addresses) senders.delete(address);
     if (senders.size > 0) job.schedule();
@@ -3883,7 +3883,7 @@ function followMutes({ session, entries }) {
   const ends = () => [...entries.all ?? []].flatMap(
     ([address, { mutedUntil }]) => mutedUntil ? { address, mutedUntil } : []
   );
-  const job = new import_chunk_5ZNTCJZH.Job(session, async () => {
+  const job = new import_chunk_NN3KIIYZ.Job(session, async () => {
     for (const { address, mutedUntil } of ends())
       if (mutedUntil <= session.clock.now()) entries.refresh(address);
     plan();
@@ -3900,11 +3900,11 @@ var RECENT_NAMES = 50;
 var NO_MESSAGES = { latest: void 0, unread: 0, mentioned: false, reaction: void 0 };
 var PRIVATE_CHATS_MAX = 1e3;
 var List = class {
-  summaries = new import_chunk_NBNIUYZZ.Value(
+  summaries = new import_chunk_LDSE47Y2.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
-  isCurrent = new import_chunk_NBNIUYZZ.Value(false);
+  isCurrent = new import_chunk_LDSE47Y2.Value(false);
   #parts;
   /** The flags of conversations that are not in the server's list. @type {Map<string, Partial<Flags>>} */
   #flags = /* @__PURE__ */ new Map();
@@ -3929,10 +3929,10 @@ var List = class {
     session.loaders.push(async (connection) => {
       this.#flags = await readMuted(session, connection);
     });
-    this.#unmuting = new import_chunk_5ZNTCJZH.Job(session, async () => this.#endMutes());
+    this.#unmuting = new import_chunk_NN3KIIYZ.Job(session, async () => this.#endMutes());
     session.online.on(() => this.#endMutes());
     session.stanzas.on((stanza) => {
-      const change = stanza.getChild("conversation", import_chunk_5ZNTCJZH.CONVERSATIONS);
+      const change = stanza.getChild("conversation", import_chunk_NN3KIIYZ.CONVERSATIONS);
       if (change && session.isFromAccount(stanza) && stanza.attrs.type === "headline")
         this.#receiveChange(change);
     });
@@ -3949,12 +3949,12 @@ var List = class {
       this.#selectNames();
       this.#publish();
     });
-    const loading = new import_chunk_5ZNTCJZH.Job(session, async () => this.#loadGroups());
-    const naming = new import_chunk_5ZNTCJZH.Job(session, () => this.#loadNames());
+    const loading = new import_chunk_NN3KIIYZ.Job(session, async () => this.#loadGroups());
+    const naming = new import_chunk_NN3KIIYZ.Job(session, () => this.#loadNames());
     entries.settled.on(() => {
       if (!this.#hasSettled) {
         for (const { address } of entries.saved.others)
-          if ((0, import_chunk_NBNIUYZZ.resourceOf)(address)) unlisted.restore(address);
+          if ((0, import_chunk_LDSE47Y2.resourceOf)(address)) unlisted.restore(address);
       }
       this.#hasSettled = true;
       this.#loadGroups();
@@ -4015,7 +4015,7 @@ var List = class {
   #receiveChange(change) {
     const { entries, unlisted, feed } = this.#parts;
     const { jid = "", deleted } = change.attrs;
-    if ((0, import_chunk_NBNIUYZZ.isTrue)(deleted)) {
+    if ((0, import_chunk_LDSE47Y2.isTrue)(deleted)) {
       this.#flags.delete(jid);
       unlisted.forget(jid);
       feed.deleted.emit(jid);
@@ -4063,7 +4063,7 @@ var List = class {
       const isNameOlder = summary?.left && this.#groupNames.has(address);
       if (summary?.isGroup && summary.name && !isNameOlder)
         this.#groupNames.set(address, summary.name);
-      if ((0, import_chunk_NBNIUYZZ.isEqual)(summary, this.#shown.get(address))) continue;
+      if ((0, import_chunk_LDSE47Y2.isEqual)(summary, this.#shown.get(address))) continue;
       isChanged = true;
       if (summary) this.#shown.set(address, summary);
       else this.#shown.delete(address);
@@ -4071,7 +4071,7 @@ var List = class {
     if (isChanged) this.summaries.set([...this.#shown.values()].sort(byRank));
     const others = [...this.#provisional].flatMap((address) => this.#shown.get(address) ?? []);
     if (!this.#hasSettled) return;
-    const privateChats = others.filter((one) => (0, import_chunk_NBNIUYZZ.resourceOf)(one.address));
+    const privateChats = others.filter((one) => (0, import_chunk_LDSE47Y2.resourceOf)(one.address));
     privateChats.sort(
       (one, other) => Number(other.unread > 0) - Number(one.unread > 0) || byRank(one, other)
     );
@@ -4107,11 +4107,11 @@ var List = class {
     const isUnchanged = arrived.length === 0;
     const markedUnread = isUnchanged && markers.isMarkedUnread(address);
     let unread = entry?.markedUnread && !markedUnread ? 0 : entry?.unread ?? 0;
-    const isMention = (message) => Boolean(message && (0, import_chunk_NBNIUYZZ.mentionsUser)(message, session.account, groups.find(address)));
+    const isMention = (message) => Boolean(message && (0, import_chunk_LDSE47Y2.mentionsUser)(message, session.account, groups.find(address)));
     const listed = this.#preview(entry?.latest);
     let mentioned = Boolean(entry?.mentioned || listed?.encryption && isMention(listed));
     for (const record of arrived) {
-      if (record.author !== import_chunk_NBNIUYZZ.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
+      if (record.author !== import_chunk_LDSE47Y2.OWN) unread = Math.min(unread + 1, UNREAD_MAX);
       else if (!record.isAutomatic) unread = 0;
       mentioned = unread > 0 && (mentioned || isMention(this.#preview(record)));
     }
@@ -4203,7 +4203,7 @@ var byRank = (one, other) => Number(other.pinned) - Number(one.pinned) || timeOf
 var withoutAddress = (message) => message.nickname && message.sender && !message.isOwn ? { ...message, sender: void 0 } : message;
 var CHANGES_MAX = 1e3;
 var PendingFlags = class {
-  summaries = new import_chunk_NBNIUYZZ.Value(
+  summaries = new import_chunk_LDSE47Y2.Value(
     /** @type {ConversationSummary[] | undefined} */
     void 0
   );
@@ -4221,7 +4221,7 @@ var PendingFlags = class {
     const { session, entries } = parts;
     this.#parts = parts;
     this.#list = list;
-    this.#job = new import_chunk_5ZNTCJZH.Job(session, () => this.#sendAll());
+    this.#job = new import_chunk_NN3KIIYZ.Job(session, () => this.#sendAll());
     session.opened.then(
       () => {
         this.#unsent.unshift(...session.storage.flags.get());
@@ -4252,9 +4252,9 @@ var PendingFlags = class {
     const { session } = this.#parts;
     session.assertRunning();
     if (this.#unsent.length >= CHANGES_MAX)
-      throw new import_chunk_5ZNTCJZH.ChatError("offline", "Too many changes wait for the server.", true);
+      throw new import_chunk_NN3KIIYZ.ChatError("offline", "Too many changes wait for the server.", true);
     const latest = this.#summary(conversation)?.latest?.key;
-    const change = { id: (0, import_chunk_NBNIUYZZ.randomId)(), conversation, flags, latest };
+    const change = { id: (0, import_chunk_LDSE47Y2.randomId)(), conversation, flags, latest };
     const answered = new Promise((resolve) => this.#callers.set(change, resolve));
     this.#unsent.push(change);
     this.#publish();
@@ -4301,7 +4301,7 @@ var PendingFlags = class {
         if (!entries.isStale(conversation)) entries.refresh(conversation, 0);
       } catch (error) {
         if (session.isStopped) return;
-        if (error instanceof import_chunk_5ZNTCJZH.ChatError && !(0, import_chunk_5ZNTCJZH.isPermanent)(error)) {
+        if (error instanceof import_chunk_NN3KIIYZ.ChatError && !(0, import_chunk_NN3KIIYZ.isPermanent)(error)) {
           this.#release();
           throw error;
         }
@@ -4309,7 +4309,7 @@ var PendingFlags = class {
       }
       this.#unsent.shift();
       this.#publish();
-      session.storage.flags.update((all) => all.filter((other) => other.id !== id)).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      session.storage.flags.update((all) => all.filter((other) => other.id !== id)).catch(import_chunk_NN3KIIYZ.logUnexpected);
       this.#callers.get(change)?.(refusal);
       this.#callers.delete(change);
     }
@@ -4324,7 +4324,7 @@ var PendingFlags = class {
       if (summary) shown.set(summary.address, apply(summary, this.#remainingFlags(change)));
     }
     const sorted = [...shown.values()].sort(byRank);
-    this.summaries.set((0, import_chunk_NBNIUYZZ.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
+    this.summaries.set((0, import_chunk_LDSE47Y2.reuse)(this.summaries.get() ?? [], sorted, ({ address }) => address));
   }
 };
 function apply(summary, flags) {
@@ -4339,7 +4339,7 @@ function apply(summary, flags) {
 var RESTORED_AT_ONCE = 20;
 var Unlisted = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   /** The end of each conversation. @type {Map<string, {records: MessageRecord[], messages: Message[]}>} */
   #recent = /* @__PURE__ */ new Map();
   /** The groups whose archive has been requested since they were entered. @type {Set<string>} */
@@ -4353,13 +4353,13 @@ var Unlisted = class {
   /** @param {Pick<import('../chat.js').Parts, 'session' | 'groups' | 'feed' | 'markers' | 'entries'>} parts */
   constructor(parts) {
     this.#parts = parts;
-    this.#synchronising = new import_chunk_5ZNTCJZH.Job(parts.session, (connection) => this.#synchronise(connection));
+    this.#synchronising = new import_chunk_NN3KIIYZ.Job(parts.session, (connection) => this.#synchronise(connection));
     parts.entries.settled.on(() => this.#published || this.#synchronising.schedule());
     parts.session.online.on(() => {
       this.#loaded.clear();
       this.#published = void 0;
       for (const [address, { messages }] of this.#recent)
-        if ((0, import_chunk_NBNIUYZZ.resourceOf)(address) && messages.at(-1)?.ids.stanza) this.restore(address);
+        if ((0, import_chunk_LDSE47Y2.resourceOf)(address) && messages.at(-1)?.ids.stanza) this.restore(address);
     });
     parts.groups.cleared.on((address) => this.forget(address));
     for (const { on } of [parts.groups.entered, parts.groups.cleared, parts.feed.rewritten]) {
@@ -4375,20 +4375,20 @@ var Unlisted = class {
   /** @param {MessageRecord} record */
   add(record) {
     this.#set(record.conversation, [...this.#records(record.conversation), record]);
-    if ((0, import_chunk_NBNIUYZZ.resourceOf)(record.conversation)) this.#synchronising.schedule();
+    if ((0, import_chunk_LDSE47Y2.resourceOf)(record.conversation)) this.#synchronising.schedule();
   }
   /** @param {string} address */
   forget(address) {
     this.#recent.delete(address);
     this.restoring.delete(address);
-    if ((0, import_chunk_NBNIUYZZ.resourceOf)(address)) this.#synchronising.schedule();
+    if ((0, import_chunk_LDSE47Y2.resourceOf)(address)) this.#synchronising.schedule();
   }
   /** @param {string} address A group. */
   load(address) {
     if (this.#loaded.has(address)) return;
     this.#loaded.add(address);
     const { session, groups, markers } = this.#parts;
-    new import_chunk_5ZNTCJZH.Job(session, async (connection) => {
+    new import_chunk_NN3KIIYZ.Job(session, async (connection) => {
       const group = groups.get(address);
       await Promise.all([group.ready(connection), markers.loadPosition(connection, address)]);
       if (group.hasArchive) await this.#readArchive(connection, address);
@@ -4396,19 +4396,19 @@ var Unlisted = class {
   }
   /** @param {string} address That of an occupant, with whom the user has exchanged private messages. */
   restore(address) {
-    this.#parts.groups.get((0, import_chunk_NBNIUYZZ.bare)(address));
+    this.#parts.groups.get((0, import_chunk_LDSE47Y2.bare)(address));
     this.restoring.add(address);
     this.#synchronising.schedule();
   }
   /** Reads the private conversations, and makes the node name those that the archive has. @param {Connection} connection */
   async #synchronise(connection) {
-    const node = import_chunk_5ZNTCJZH.EIDER_PRIVATE_CHATS;
+    const node = import_chunk_NN3KIIYZ.EIDER_PRIVATE_CHATS;
     const published = this.#published ??= await this.#readNode(connection);
     while (this.restoring.size > 0) {
       const reads = [...this.restoring].slice(0, RESTORED_AT_ONCE).map(async (address) => {
         await this.#parts.markers.loadPosition(connection, address);
         await this.#readArchive(connection, address).catch((error) => {
-          (0, import_chunk_5ZNTCJZH.ignoreRefusal)(error);
+          (0, import_chunk_NN3KIIYZ.ignoreRefusal)(error);
           published.delete(address);
         });
         this.restoring.delete(address);
@@ -4416,35 +4416,35 @@ var Unlisted = class {
       });
       await Promise.all(reads);
     }
-    for (const id of [...published, ...this.#recent.keys()].filter(import_chunk_NBNIUYZZ.resourceOf)) {
+    for (const id of [...published, ...this.#recent.keys()].filter(import_chunk_LDSE47Y2.resourceOf)) {
       const isArchived = this.#records(id).some(({ ids }) => ids.stanza);
       if (isArchived === published.has(id)) continue;
-      const request = isArchived ? (0, import_chunk_DITDNYCI.publishPrivate)(
+      const request = isArchived ? (0, import_chunk_LDSE47Y2.publishPrivate)(
         connection,
         node,
-        (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.export_xml)("chat", { xmlns: node }))
-      ) : connection.request("set", (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("retract", { node }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))));
-      await request.catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+        (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, (0, import_chunk_LDSE47Y2.export_xml)("chat", { xmlns: node }))
+      ) : connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("retract", { node }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }))));
+      await request.catch(import_chunk_NN3KIIYZ.ignoreRefusal);
       published[isArchived ? "add" : "delete"](id);
     }
   }
   /** @param {Connection} connection */
   async #readNode(connection) {
-    const request = (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node: import_chunk_5ZNTCJZH.EIDER_PRIVATE_CHATS }));
-    const items = await (0, import_chunk_DITDNYCI.itemsOf)(connection.request("get", request));
-    const addresses = items.map(({ attrs }) => attrs.id ?? "").filter(import_chunk_NBNIUYZZ.resourceOf);
+    const request = (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node: import_chunk_NN3KIIYZ.EIDER_PRIVATE_CHATS }));
+    const items = await (0, import_chunk_LDSE47Y2.itemsOf)(connection.request("get", request));
+    const addresses = items.map(({ attrs }) => attrs.id ?? "").filter(import_chunk_LDSE47Y2.resourceOf);
     for (const address of addresses) this.restore(address);
     return new Set(addresses);
   }
   /** @param {Connection} connection @param {string} address */
   async #readArchive(connection, address) {
     const covered = new Set(this.#records(address));
-    const { rows } = await new import_chunk_EU2TAQKI.Archive(connection, this.#parts.groups, address).page({
+    const { rows } = await new import_chunk_IQNVZRS3.Archive(connection, this.#parts.groups, address).page({
       before: "",
       max: UNREAD_MAX
     });
     this.#set(address, [
-      ...(0, import_chunk_EU2TAQKI.recordsOf)(rows),
+      ...(0, import_chunk_IQNVZRS3.recordsOf)(rows),
       ...this.#records(address).filter((record) => !covered.has(record))
     ]);
   }
@@ -4466,8 +4466,8 @@ var Unlisted = class {
   /** @param {string} address */
   summary(address) {
     const messages = this.messages(address);
-    const marked = ((0, import_chunk_NBNIUYZZ.resourceOf)(address) ? this.#records(address) : []).flatMap(
-      (record) => record.kind === "read" && record.author === import_chunk_NBNIUYZZ.OWN ? record.target : []
+    const marked = ((0, import_chunk_LDSE47Y2.resourceOf)(address) ? this.#records(address) : []).flatMap(
+      (record) => record.kind === "read" && record.author === import_chunk_LDSE47Y2.OWN ? record.target : []
     );
     const isMarked = (message) => this.#parts.markers.isAt(message) || Object.values(message.ids).some((id) => id && marked.includes(id));
     const lastRead = messages.map((message) => message.isOwn || isMarked(message)).lastIndexOf(true);
@@ -4480,7 +4480,7 @@ var Unlisted = class {
       latest: messages.filter(isVisible).at(-1),
       unread: unread.length,
       mentioned: unread.some(
-        (one) => (0, import_chunk_NBNIUYZZ.mentionsUser)(one, session.account, groups.find(address))
+        (one) => (0, import_chunk_LDSE47Y2.mentionsUser)(one, session.account, groups.find(address))
       ),
       reaction: findReaction(this.#records(address), messages)
     };
@@ -4497,13 +4497,13 @@ var Unlisted = class {
   }
 };
 function withUnsent(summaries, outbox) {
-  const shown = new import_chunk_NBNIUYZZ.Value(summaries.get());
+  const shown = new import_chunk_LDSE47Y2.Value(summaries.get());
   function publish() {
     const listed = summaries.get();
     const entries = outbox.get();
     if (!listed || entries.length === 0) return shown.set(listed);
     const marked = listed.map((summary) => mark(summary, entries));
-    shown.set((0, import_chunk_NBNIUYZZ.reuse)(shown.get() ?? [], marked, ({ address }) => address));
+    shown.set((0, import_chunk_LDSE47Y2.reuse)(shown.get() ?? [], marked, ({ address }) => address));
   }
   summaries.subscribe(publish);
   outbox.subscribe(publish);
@@ -4522,12 +4522,12 @@ function mark(summary, all) {
 }
 var ORIGINALS_MAX = 100;
 function announceMessages(feed) {
-  const announced = new import_chunk_NBNIUYZZ.Signal();
-  const edited = new import_chunk_NBNIUYZZ.Signal();
+  const announced = new import_chunk_LDSE47Y2.Signal();
+  const edited = new import_chunk_LDSE47Y2.Signal();
   let originals = [];
   let edits = [];
   feed.arrived.on(({ record, stanza, isDelayed }) => {
-    if (record.kind !== "message" || record.author === import_chunk_NBNIUYZZ.OWN || record.isStep) return;
+    if (record.kind !== "message" || record.author === import_chunk_LDSE47Y2.OWN || record.isStep) return;
     const announce = (message) => announced.emit(isDelayed ? { ...message, isDelayed } : message);
     const { text, file, sources } = record.content;
     if (!record.target && !sources) {
@@ -4535,7 +4535,7 @@ function announceMessages(feed) {
       if (text || !file || file.url) announce(fold([record])[0]);
       return;
     }
-    if (sources || stanza?.getChild("alert", import_chunk_5ZNTCJZH.EIDER_NOTIFY)) {
+    if (sources || stanza?.getChild("alert", import_chunk_NN3KIIYZ.EIDER_NOTIFY)) {
       const { message } = changeBy(record, originals);
       if (message) announce(message);
     } else {
@@ -4553,7 +4553,7 @@ function changeBy(record, earlier, hasOlder) {
   const versions = earlier.filter(({ conversation }) => conversation === record.conversation);
   const before = fold(versions, { hasOlder });
   const after = fold([...versions, record], { hasOlder });
-  const position = after.findIndex((message, index) => !(0, import_chunk_NBNIUYZZ.isEqual)(message, before[index]));
+  const position = after.findIndex((message, index) => !(0, import_chunk_LDSE47Y2.isEqual)(message, before[index]));
   return { message: after[position], previous: before[position] };
 }
 var UNARCHIVED_MAX = 5e3;
@@ -4563,15 +4563,15 @@ var DECRYPTING_MAX = 5e3;
 var isEdit = (record) => record.kind === "message" && Boolean(record.target);
 var Feed = class {
   /** @type {Signal<Arrival & {isArchived: boolean}>} */
-  arrived = new import_chunk_NBNIUYZZ.Signal();
+  arrived = new import_chunk_LDSE47Y2.Signal();
   /** The address of a conversation that the user has deleted. @type {Signal<string>} */
-  deleted = new import_chunk_NBNIUYZZ.Signal();
+  deleted = new import_chunk_LDSE47Y2.Signal();
   /** Rows were deleted or replaced in the archive of this group, or else of the account. @type {Signal<string | undefined>} */
-  rewritten = new import_chunk_NBNIUYZZ.Signal();
+  rewritten = new import_chunk_LDSE47Y2.Signal();
   /** The address of a conversation whose `steps` have ended. @type {Signal<string>} */
-  stepsEnded = new import_chunk_NBNIUYZZ.Signal();
+  stepsEnded = new import_chunk_LDSE47Y2.Signal();
   /** Encrypted messages may now read differently. @type {Signal<void>} */
-  keysChanged = new import_chunk_NBNIUYZZ.Signal();
+  keysChanged = new import_chunk_LDSE47Y2.Signal();
   /** @type {MessageRecord[]} */
   #unarchived = [];
   /** The newest step of each streamed answer that has no stored edit since. @type {MessageRecord[]} */
@@ -4592,15 +4592,15 @@ var Feed = class {
     this.#groups = groups;
     session.stanzas.on((outer) => {
       const isNotice = outer.attrs.type === "headline" && session.isFromAccount(outer);
-      if (isNotice && outer.getChild("history-changed", import_chunk_5ZNTCJZH.CONVERSATIONS))
+      if (isNotice && outer.getChild("history-changed", import_chunk_NN3KIIYZ.CONVERSATIONS))
         return this.rewritten.emit(void 0);
-      const stanza = (0, import_chunk_NBNIUYZZ.unwrap)(outer, session.account);
-      const record = stanza && (0, import_chunk_NBNIUYZZ.readRecord)(stanza, groups);
+      const stanza = (0, import_chunk_LDSE47Y2.unwrap)(outer, session.account);
+      const record = stanza && (0, import_chunk_LDSE47Y2.readRecord)(stanza, groups);
       if (!stanza || !record) return;
       if (record.kind === "rewrite") return this.rewritten.emit(record.conversation);
-      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_5ZNTCJZH.HINTS))
+      if (isEdit(record) && !record.ids.stanza && stanza.getChild("no-store", import_chunk_NN3KIIYZ.HINTS))
         record.isStep = true;
-      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_5ZNTCJZH.DELAY));
+      const isDelayed = [outer, stanza].some((one) => one.getChild("delay", import_chunk_NN3KIIYZ.DELAY));
       this.#addInOrder({
         record,
         stanza,
@@ -4639,7 +4639,7 @@ var Feed = class {
   }
   /** @param {string} address */
   isRemote(address) {
-    return (0, import_chunk_NBNIUYZZ.domainOf)(address) !== (0, import_chunk_NBNIUYZZ.domainOf)(this.#session.account);
+    return (0, import_chunk_LDSE47Y2.domainOf)(address) !== (0, import_chunk_LDSE47Y2.domainOf)(this.#session.account);
   }
   /** @param {string} address */
   unarchived(address) {
@@ -4670,7 +4670,7 @@ var Feed = class {
     const decrypted = this.#session.cipher?.decrypt(arrival.record, arrival.stanza, "live");
     if (!earlier && !decrypted) return this.add(arrival);
     this.#decryptingCount++;
-    const added = Promise.all([decrypted?.catch(import_chunk_5ZNTCJZH.logUnexpected), earlier]).then(([record]) => {
+    const added = Promise.all([decrypted?.catch(import_chunk_NN3KIIYZ.logUnexpected), earlier]).then(([record]) => {
       this.#decryptingCount--;
       if (this.#decrypting.get(conversation) === added) this.#decrypting.delete(conversation);
       this.add({ ...arrival, record: record ?? arrival.record });
@@ -4700,21 +4700,21 @@ var Feed = class {
   /** @param {(refusals: MessageRecord[]) => MessageRecord[]} change */
   #changeRefusals(change) {
     if (!this.#session.isStopped)
-      this.#session.storage.refusals.update(change).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.#session.storage.refusals.update(change).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
 };
 function hasSameTarget(step, { conversation, author, target }) {
   return isEdit(step) && step.conversation === conversation && step.author === author && step.target === target;
 }
 var SIZE_CACHE_MS = 6e5;
-var markerMessage = (to, marker, type = "chat") => (0, import_chunk_NBNIUYZZ.export_xml)("message", { to, type, id: (0, import_chunk_NBNIUYZZ.randomId)() }, marker, (0, import_chunk_NBNIUYZZ.export_xml)("store", { xmlns: import_chunk_5ZNTCJZH.HINTS }));
+var markerMessage = (to, marker, type = "chat") => (0, import_chunk_LDSE47Y2.export_xml)("message", { to, type, id: (0, import_chunk_LDSE47Y2.randomId)() }, marker, (0, import_chunk_LDSE47Y2.export_xml)("store", { xmlns: import_chunk_NN3KIIYZ.HINTS }));
 var Markers = class {
   /** The address of a conversation that one of the user's devices has read. @type {Signal<string>} */
-  moved = new import_chunk_NBNIUYZZ.Signal();
+  moved = new import_chunk_LDSE47Y2.Signal();
   /** The same, if the server has not stored that. @type {Signal<string>} */
-  lost = new import_chunk_NBNIUYZZ.Signal();
+  lost = new import_chunk_LDSE47Y2.Signal();
   /** The address of a conversation that this device has marked, before and after the server knows. @type {Signal<string>} */
-  marked = new import_chunk_NBNIUYZZ.Signal();
+  marked = new import_chunk_LDSE47Y2.Signal();
   /** By conversation, an id of the last message that was read. @type {Map<string, string | undefined>} */
   #positions = /* @__PURE__ */ new Map();
   /** By conversation, this device's last mark. @type {Map<string, Mark>} */
@@ -4731,7 +4731,7 @@ var Markers = class {
   constructor(parts) {
     const { session, feed, contacts, entries } = parts;
     this.#parts = parts;
-    this.#flush = new import_chunk_5ZNTCJZH.Job(session, (connection) => this.#sendAll(connection));
+    this.#flush = new import_chunk_NN3KIIYZ.Job(session, (connection) => this.#sendAll(connection));
     let isNewConnection = false;
     entries.compared.on(() => isNewConnection = true);
     entries.settled.on(() => {
@@ -4746,21 +4746,21 @@ var Markers = class {
     );
     session.stanzas.on((stanza) => {
       if (session.isFromAccount(stanza))
-        this.#readPositions((0, import_chunk_DITDNYCI.eventOf)(stanza, import_chunk_5ZNTCJZH.DISPLAYED)?.getChildren("item") ?? []);
+        this.#readPositions((0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.DISPLAYED)?.getChildren("item") ?? []);
     });
     feed.arrived.on(({ record, stanza, isCarbon, isArchived }) => {
       const { conversation, ids } = record;
-      if (record.author === import_chunk_NBNIUYZZ.OWN && record.kind === "read") {
+      if (record.author === import_chunk_LDSE47Y2.OWN && record.kind === "read") {
         if (!isArchived) this.lost.emit(conversation);
         this.#move(conversation, record.target);
       }
       const isReadable2 = record.kind === "message" && !record.content.unsupported;
-      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_5ZNTCJZH.RECEIPTS);
-      if (wantsReceipt && !isCarbon && record.author !== import_chunk_NBNIUYZZ.OWN && contacts.seesPresence(conversation)) {
+      const wantsReceipt = isReadable2 && stanza?.getChild("request", import_chunk_NN3KIIYZ.RECEIPTS);
+      if (wantsReceipt && !isCarbon && record.author !== import_chunk_LDSE47Y2.OWN && contacts.seesPresence(conversation)) {
         session.connection?.send(
           markerMessage(
             conversation,
-            (0, import_chunk_NBNIUYZZ.export_xml)("received", { xmlns: import_chunk_5ZNTCJZH.RECEIPTS, id: ids.id })
+            (0, import_chunk_LDSE47Y2.export_xml)("received", { xmlns: import_chunk_NN3KIIYZ.RECEIPTS, id: ids.id })
           )
         );
       }
@@ -4790,7 +4790,7 @@ var Markers = class {
    * @param {string} address
    */
   async loadPosition(connection, address) {
-    const item = await (0, import_chunk_DITDNYCI.readPrivate)(connection, import_chunk_5ZNTCJZH.DISPLAYED, address);
+    const item = await (0, import_chunk_LDSE47Y2.readPrivate)(connection, import_chunk_NN3KIIYZ.DISPLAYED, address);
     if (item) this.#readPositions([item]);
   }
   /**
@@ -4865,7 +4865,7 @@ var Markers = class {
   /** @param {(marks: Mark[]) => Mark[]} change */
   #store(change) {
     const { storage, isLoggingOut } = this.#parts.session;
-    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    if (!isLoggingOut) storage.marks.update(change).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
   /** @param {Connection} connection */
   async #sendAll(connection) {
@@ -4876,7 +4876,7 @@ var Markers = class {
       const entry = entries.get(conversation);
       await this.#send(connection, mark2);
       if (mark2.endsUnreadMark && entry?.markedUnread) {
-        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+        await connection.request("set", changeRequest(conversation, { markedUnread: false })).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
         this.#ended.add(entry);
       }
       this.#unsent.delete(mark2);
@@ -4898,22 +4898,22 @@ var Markers = class {
       return;
     if (isRead) return;
     if (!stanza) return this.lost.emit(conversation);
-    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_5ZNTCJZH.ignoreRefusal)) {
+    if (group && id && await this.#isSmall(connection, group).catch(import_chunk_NN3KIIYZ.ignoreRefusal)) {
       const isStored = await this.#tellGroup(connection, group, announcement ?? stanza);
       if (isStored && !announcement && entries.get(conversation)?.group) return;
     }
-    const position = (0, import_chunk_NBNIUYZZ.export_xml)("stanza-id", {
-      xmlns: import_chunk_5ZNTCJZH.STANZA_ID,
+    const position = (0, import_chunk_LDSE47Y2.export_xml)("stanza-id", {
+      xmlns: import_chunk_NN3KIIYZ.STANZA_ID,
       by: group ? conversation : connection.account,
       id: stanza
     });
-    const item = (0, import_chunk_NBNIUYZZ.export_xml)(
+    const item = (0, import_chunk_LDSE47Y2.export_xml)(
       "item",
       { id: conversation },
-      (0, import_chunk_NBNIUYZZ.export_xml)("displayed", { xmlns: import_chunk_5ZNTCJZH.DISPLAYED }, position)
+      (0, import_chunk_LDSE47Y2.export_xml)("displayed", { xmlns: import_chunk_NN3KIIYZ.DISPLAYED }, position)
     );
-    await (0, import_chunk_DITDNYCI.publishPrivate)(connection, import_chunk_5ZNTCJZH.DISPLAYED, item).catch((error) => {
-      (0, import_chunk_5ZNTCJZH.ignoreRefusal)(error);
+    await (0, import_chunk_LDSE47Y2.publishPrivate)(connection, import_chunk_NN3KIIYZ.DISPLAYED, item).catch((error) => {
+      (0, import_chunk_NN3KIIYZ.ignoreRefusal)(error);
       this.lost.emit(conversation);
     });
   }
@@ -4924,11 +4924,11 @@ var Markers = class {
    * @param {string} id
    */
   async #tellGroup(connection, { address }, id) {
-    const marker = (0, import_chunk_NBNIUYZZ.export_xml)("displayed", { xmlns: import_chunk_5ZNTCJZH.MARKERS, id });
+    const marker = (0, import_chunk_LDSE47Y2.export_xml)("displayed", { xmlns: import_chunk_NN3KIIYZ.MARKERS, id });
     const message = markerMessage(address, marker, "groupchat");
     let isStored = false;
     const stop = this.#parts.feed.arrived.on(({ record, isArchived }) => {
-      isStored ||= isArchived && record.author === import_chunk_NBNIUYZZ.OWN && record.ids.id === message.attrs.id;
+      isStored ||= isArchived && record.author === import_chunk_LDSE47Y2.OWN && record.ids.id === message.attrs.id;
     });
     connection.send(message);
     await connection.acknowledged().finally(stop);
@@ -4945,7 +4945,7 @@ var Markers = class {
     if (group.isPublic || group.occupants.size > READERS_MAX) return false;
     const known2 = this.#sizes.get(group.address);
     if (known2 && performance.now() - known2.time < SIZE_CACHE_MS) return known2.isSmall;
-    const members = (0, import_chunk_NBNIUYZZ.readMembers)(connection, group, READERS_MAX + 1);
+    const members = (0, import_chunk_LDSE47Y2.readMembers)(connection, group, READERS_MAX + 1);
     const isSmall = await members.then(
       (all) => all.length <= READERS_MAX && all.some(({ role }) => role === "owner"),
       (error) => group.isLocal ? Promise.reject(error) : false
@@ -4969,7 +4969,7 @@ var Markers = class {
   }
 };
 async function sendMarker(connection, to, id) {
-  const marker = markerMessage(to, (0, import_chunk_NBNIUYZZ.export_xml)("displayed", { xmlns: import_chunk_5ZNTCJZH.MARKERS, id }));
+  const marker = markerMessage(to, (0, import_chunk_LDSE47Y2.export_xml)("displayed", { xmlns: import_chunk_NN3KIIYZ.MARKERS, id }));
   let isAccepted = true;
   const stop = connection.received.on(({ attrs }) => {
     if (attrs.id === marker.attrs.id && attrs.type === "error") isAccepted = false;
@@ -5006,17 +5006,17 @@ var Search = class {
       { address: conversation },
       ...others.map(({ address }) => ({ address, mayRefuse: true }))
     ].map((archive) => ({ ...archive, before: "", rows: /* @__PURE__ */ new Map(), changes: [] }));
-    return findOnServer(this.#parts, words, archives, import_chunk_EU2TAQKI.PAGE_ROWS);
+    return findOnServer(this.#parts, words, archives, import_chunk_IQNVZRS3.PAGE_ROWS);
   }
   /** @param {Connection} connection @param {string} words @param {string} address */
   async #findOnDevice(connection, words, address) {
     const { groups, feed } = this.#parts;
     const group = groups.find(address);
-    if (group?.takesPart) await group.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    if (group?.takesPart) await group.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     if (group?.hasArchive === false)
       return { messages: matches(feed.unarchived(address), words, true) };
     const known2 = this.#loaded?.address === address ? this.#loaded : void 0;
-    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
+    const archive = new import_chunk_IQNVZRS3.Archive(connection, groups, address);
     const newest = await archive.backTo(
       ({ id }) => id === known2?.rows.at(-1)?.id,
       ON_DEVICE_ROWS
@@ -5026,18 +5026,18 @@ var Search = class {
     const rows = all.slice(-ON_DEVICE_ROWS);
     const isComplete = (continued ?? newest).isComplete && rows.length === all.length;
     this.#loaded = { address, rows, isComplete };
-    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_EU2TAQKI.PAGE_ROWS);
+    return resultsAmong(this.#parts, words, this.#loaded, import_chunk_IQNVZRS3.PAGE_ROWS);
   }
 };
 function resultsAmong(parts, words, loaded, limit) {
   const { address, rows, isComplete } = loaded;
-  const found = matches((0, import_chunk_EU2TAQKI.recordsOf)(rows), words, true);
+  const found = matches((0, import_chunk_IQNVZRS3.recordsOf)(rows), words, true);
   async function loadOlder() {
-    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_EU2TAQKI.PAGE_ROWS);
-    const archive = new import_chunk_EU2TAQKI.Archive(await parts.session.connected(), parts.groups, address);
+    if (found.length > limit) return resultsAmong(parts, words, loaded, limit + import_chunk_IQNVZRS3.PAGE_ROWS);
+    const archive = new import_chunk_IQNVZRS3.Archive(await parts.session.connected(), parts.groups, address);
     const older = await archive.backTo(() => false, ON_DEVICE_ROWS, rows[0].id);
     const extended = { address, rows: [...older.rows, ...rows], isComplete: older.isComplete };
-    return resultsAmong(parts, words, extended, found.length + import_chunk_EU2TAQKI.PAGE_ROWS);
+    return resultsAmong(parts, words, extended, found.length + import_chunk_IQNVZRS3.PAGE_ROWS);
   }
   const hasOlder = found.length > limit || !isComplete;
   return { messages: found.slice(0, limit), ...hasOlder && { loadOlder } };
@@ -5045,7 +5045,7 @@ function resultsAmong(parts, words, loaded, limit) {
 function matches(records, words, findsMiddles) {
   const found = fold(records).filter(({ text, file, moreFiles = [] }) => {
     const names = [file, ...moreFiles].map((one) => one?.name ?? "");
-    return (0, import_chunk_NBNIUYZZ.matchesText)([text, ...names].join(" "), words, findsMiddles);
+    return (0, import_chunk_LDSE47Y2.matchesText)([text, ...names].join(" "), words, findsMiddles);
   });
   return found.reverse().map(withoutQuotation);
 }
@@ -5058,31 +5058,31 @@ async function findOnServer(parts, words, earlier, limit) {
   const archives = await Promise.all(
     earlier.map((progress) => searchFurther(parts, connection, words, progress))
   );
-  const records = (0, import_chunk_EU2TAQKI.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
+  const records = (0, import_chunk_IQNVZRS3.recordsOf)(archives.flatMap(({ rows }) => [...rows.values()]));
   records.sort((one, other) => one.time - other.time);
   const changes = archives.flatMap((archive) => archive.changes);
   const addresses = new Set(records.map((record) => record.conversation));
   const found = [...addresses].flatMap((address) => resultsIn(address, records, changes, words)).sort((one, other) => other.time - one.time);
   const hasOlder = found.length > limit || archives.some(({ before }) => before !== void 0);
   const messages = found.slice(0, limit);
-  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_EU2TAQKI.PAGE_ROWS);
+  const loadOlder = () => findOnServer(parts, words, archives, messages.length + import_chunk_IQNVZRS3.PAGE_ROWS);
   return { messages, ...hasOlder && { loadOlder } };
 }
 async function searchFurther({ groups }, connection, words, progress) {
   const { address, mayRefuse } = progress;
-  const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, address);
+  const archive = new import_chunk_IQNVZRS3.Archive(connection, groups, address);
   const rows = new Map(progress.rows);
   let added = [];
   let { before } = progress;
   for (let requests = 0; requests < REQUESTS_MAX && before !== void 0; requests++) {
     const request = archive.page({ words, before });
-    const page = await (mayRefuse ? request.catch(import_chunk_5ZNTCJZH.ignoreRefusal) : request);
+    const page = await (mayRefuse ? request.catch(import_chunk_NN3KIIYZ.ignoreRefusal) : request);
     before = page?.olderBefore;
     added = [...page?.rows.filter(({ id }) => !rows.has(id)) ?? [], ...added];
     for (const row of added) rows.set(row.id, row);
-    if (added.length >= import_chunk_EU2TAQKI.PAGE_ROWS) break;
+    if (added.length >= import_chunk_IQNVZRS3.PAGE_ROWS) break;
   }
-  const records = (0, import_chunk_EU2TAQKI.recordsOf)(added).sort((one, other) => one.time - other.time);
+  const records = (0, import_chunk_IQNVZRS3.recordsOf)(added).sort((one, other) => one.time - other.time);
   const later = await laterChanges(archive, records, records[0]?.ids.stanza);
   return { ...progress, before, rows, changes: [...later, ...progress.changes] };
 }
@@ -5093,16 +5093,16 @@ function resultsIn(address, records, changes, words) {
 }
 var LOOPBACK_URL = /^ws:\/\/(localhost|127(\.\d+){3}|\[::1\]|10\.0\.2\.2)(:\d+)?([/?]|$)/i;
 function checkOptions(options) {
-  (0, import_chunk_NBNIUYZZ.checkPlatform)(options.WebSocket);
+  (0, import_chunk_LDSE47Y2.checkPlatform)(options.WebSocket);
   const isSecure = /^wss:\/\/[^\s/]/i.test(options.url);
   if (!isSecure && !LOOPBACK_URL.test(options.url))
-    throw (0, import_chunk_5ZNTCJZH.invalid)("The URL must start with wss://.");
-  const address = (0, import_chunk_NBNIUYZZ.bare)((0, import_chunk_NBNIUYZZ.normalise)(options.address));
-  if (!address.includes("@")) throw (0, import_chunk_5ZNTCJZH.invalid)("The address must have the form user@domain.");
+    throw (0, import_chunk_NN3KIIYZ.invalid)("The URL must start with wss://.");
+  const address = (0, import_chunk_LDSE47Y2.bare)((0, import_chunk_LDSE47Y2.normalise)(options.address));
+  if (!address.includes("@")) throw (0, import_chunk_NN3KIIYZ.invalid)("The address must have the form user@domain.");
   if (![void 0, "contacts", "anybody"].includes(options.autoJoin))
-    throw (0, import_chunk_5ZNTCJZH.invalid)('autoJoin must be "contacts" or "anybody".');
+    throw (0, import_chunk_NN3KIIYZ.invalid)('autoJoin must be "contacts" or "anybody".');
   if (options.encryption && !options.store) {
-    throw (0, import_chunk_5ZNTCJZH.invalid)(
+    throw (0, import_chunk_NN3KIIYZ.invalid)(
       "Encryption needs a store that keeps its keys. Pass indexedDbStore() or fileStore() as the option store, or memoryStore() if the keys and the encrypted history may end with this client."
     );
   }
@@ -5282,7 +5282,7 @@ async function withoutLocation(body, file) {
     body = await bytesOf(body);
   const photo = !("size" in body) && photoWithoutLocation(body);
   if (photo) return photo;
-  if (!("size" in body) && isPhoto(file) && namesLocation((0, import_chunk_NBNIUYZZ.binary)(body)))
+  if (!("size" in body) && isPhoto(file) && namesLocation((0, import_chunk_LDSE47Y2.binary)(body)))
     throw cannotRemove("photo");
   try {
     const blob = "size" in body ? body : new Blob([body]);
@@ -5302,7 +5302,7 @@ var CHUNK_BYTES = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
-  (0, import_chunk_EU2TAQKI.assertCipher)(session, entry);
+  (0, import_chunk_IQNVZRS3.assertCipher)(session, entry);
   let cancelBeat = () => {
   };
   let beatAt = performance.now();
@@ -5311,7 +5311,7 @@ async function upload(session, connection, outbox, entry) {
     cancelBeat = connection.after(HEARTBEAT_MS, beat);
     if (performance.now() - beatAt < HEARTBEAT_MS / 2) return;
     beatAt = performance.now();
-    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    outbox.change(entry, { uploadingAt: Date.now() }).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
   beat();
   try {
@@ -5324,7 +5324,7 @@ async function upload(session, connection, outbox, entry) {
   }
 }
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
-  if (sizeOf(plain) === 0) throw new import_chunk_5ZNTCJZH.ChatError("upload-failed", "The file is empty.");
+  if (sizeOf(plain) === 0) throw new import_chunk_NN3KIIYZ.ChatError("upload-failed", "The file is empty.");
   const encrypted = await session.cipher?.encryptFile(connection, entry, plain);
   const file = encrypted ?? { name: entry.file?.name, type: entry.file?.type, body: plain };
   const discarding = new AbortController();
@@ -5353,20 +5353,20 @@ async function transfer(session, connection, outbox, entry, plain, onProgress) {
 }
 async function putFile(session, connection, file, { signal, onProgress } = {}) {
   if (!session.services?.uploads)
-    throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The server does not accept files.");
+    throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The server does not accept files.");
   const { name, body } = file;
   const type = file.type || "application/octet-stream";
   const end = file.expiresAt === void 0 ? "" : new Date(file.expiresAt).toISOString();
-  const request = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const request = (0, import_chunk_LDSE47Y2.export_xml)(
     "request",
-    { xmlns: import_chunk_5ZNTCJZH.UPLOAD, filename: name, size: sizeOf(body), "content-type": type },
-    end ? (0, import_chunk_NBNIUYZZ.export_xml)("ephemeral", { xmlns: import_chunk_5ZNTCJZH.UPLOAD_PURPOSE, "expire-before": end }) : void 0
+    { xmlns: import_chunk_NN3KIIYZ.UPLOAD, filename: name, size: sizeOf(body), "content-type": type },
+    end ? (0, import_chunk_LDSE47Y2.export_xml)("ephemeral", { xmlns: import_chunk_NN3KIIYZ.UPLOAD_PURPOSE, "expire-before": end }) : void 0
   );
   const failed = failedSlots.get(session) ?? /* @__PURE__ */ new Set();
   failedSlots.set(session, failed);
   await giveBack(session, connection, failed);
   const slot = await connection.request("get", request, session.services.uploads).catch((error) => {
-    throw error.isTemporary && !connection.error ? new import_chunk_5ZNTCJZH.ChatError("upload-failed", error.message, true) : error;
+    throw error.isTemporary && !connection.error ? new import_chunk_NN3KIIYZ.ChatError("upload-failed", error.message, true) : error;
   });
   const put = slot?.getChild("put");
   const headers = (put?.getChildren("header") ?? []).map((header) => [
@@ -5398,7 +5398,7 @@ async function putFile(session, connection, file, { signal, onProgress } = {}) {
   const link = slot?.getChild("get")?.attrs.url;
   if (link && status >= 200 && status < 300) return link;
   if (link) giveBack(session, connection, failed.add(link));
-  throw connection.error ?? new import_chunk_5ZNTCJZH.ChatError(
+  throw connection.error ?? new import_chunk_NN3KIIYZ.ChatError(
     "upload-failed",
     `The upload has failed${status ? ` with status ${status}` : ""}.`,
     true
@@ -5413,33 +5413,33 @@ async function giveBack(session, connection, failed) {
 async function deleteFiles({ services }, connection, urls) {
   const left = [];
   for (const link of services?.uploads ? urls : []) {
-    const url = (0, import_chunk_NBNIUYZZ.webUrlOf)(link);
-    await connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("delete", { xmlns: import_chunk_5ZNTCJZH.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
-      (0, import_chunk_5ZNTCJZH.logUnexpected)(error);
-      if (error === connection.error || !(0, import_chunk_5ZNTCJZH.isPermanent)(error)) left.push(link);
+    const url = (0, import_chunk_LDSE47Y2.webUrlOf)(link);
+    await connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("delete", { xmlns: import_chunk_NN3KIIYZ.EIDER_UPLOAD, url }), services?.uploads).catch((error) => {
+      (0, import_chunk_NN3KIIYZ.logUnexpected)(error);
+      if (error === connection.error || !(0, import_chunk_NN3KIIYZ.isPermanent)(error)) left.push(link);
     });
   }
   return left;
 }
 async function copyOf(session, connection, { uri = "", isEncrypted, file: info }) {
-  const url = (0, import_chunk_NBNIUYZZ.webUrlOf)(uri);
-  const needsCopy = (0, import_chunk_NBNIUYZZ.isEncryptedUrl)(uri) && !isEncrypted;
+  const url = (0, import_chunk_LDSE47Y2.webUrlOf)(uri);
+  const needsCopy = (0, import_chunk_LDSE47Y2.isEncryptedUrl)(uri) && !isEncrypted;
   const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
   if (needsCopy && !file)
-    throw new import_chunk_5ZNTCJZH.ChatError("download-failed", "The file cannot be downloaded.");
-  if (file && (0, import_chunk_NBNIUYZZ.isEncryptedUrl)(uri)) return session.cipher?.decryptFile(uri, file);
+    throw new import_chunk_NN3KIIYZ.ChatError("download-failed", "The file cannot be downloaded.");
+  if (file && (0, import_chunk_LDSE47Y2.isEncryptedUrl)(uri)) return session.cipher?.decryptFile(uri, file);
   return file && isPhoto(info) ? bytesOf(file) : file;
 }
 function isOnOwnServer({ options, services, account }, uri) {
   const hostOf = (url) => /^(?:https|wss):\/\/([\w.-]+)(:\d+)?\//i.exec(url)?.[1].toLowerCase();
   const host = hostOf(uri);
-  return Boolean(host) && [(0, import_chunk_NBNIUYZZ.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
+  return Boolean(host) && [(0, import_chunk_LDSE47Y2.domainOf)(account), services?.uploads, hostOf(options.url)].includes(host);
 }
 async function download({ options, services }, connection, uri) {
   const controller = new AbortController();
   const abort = () => controller.abort();
   const stops = [abort, connection.ended.on(abort), connection.after(DOWNLOAD_MS, abort)];
-  const interrupted = () => new import_chunk_5ZNTCJZH.ChatError("upload-failed", "The file cannot be copied.", true);
+  const interrupted = () => new import_chunk_NN3KIIYZ.ChatError("upload-failed", "The file cannot be copied.", true);
   let response;
   try {
     response = await fetch(options.rewriteUploadUrl?.(uri) ?? uri, {
@@ -5447,7 +5447,7 @@ async function download({ options, services }, connection, uri) {
       signal: controller.signal
     });
     if ([404, 410].includes(response.status))
-      throw Object.assign(new import_chunk_5ZNTCJZH.ChatError("upload-failed", "The file has been deleted."), {
+      throw Object.assign(new import_chunk_NN3KIIYZ.ChatError("upload-failed", "The file has been deleted."), {
         isFileGone: true
       });
     if (response.status >= 500) throw interrupted();
@@ -5455,9 +5455,9 @@ async function download({ options, services }, connection, uri) {
     const fits = size > 0 && size <= Math.min(services?.fileBytesMax ?? Infinity, DOWNLOAD_BYTES_MAX);
     return response.ok && fits ? await response.blob() : void 0;
   } catch (error) {
-    if (connection.error || error instanceof import_chunk_5ZNTCJZH.ChatError) throw connection.error ?? error;
+    if (connection.error || error instanceof import_chunk_NN3KIIYZ.ChatError) throw connection.error ?? error;
     if (response && !controller.signal.aborted) throw interrupted();
-    await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    await connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("ping", { xmlns: import_chunk_NN3KIIYZ.PING })).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     return void 0;
   } finally {
     for (const stop of stops) stop();
@@ -5466,7 +5466,7 @@ async function download({ options, services }, connection, uri) {
 async function bodyOf(session, { id, uri, file }) {
   if (!uri) {
     const bytes = await session.storage.file(id);
-    if (!bytes) throw new import_chunk_5ZNTCJZH.ChatError("upload-failed", "The file is no longer in the store.");
+    if (!bytes) throw new import_chunk_NN3KIIYZ.ChatError("upload-failed", "The file is no longer in the store.");
     return (
       /** @type {Uint8Array<ArrayBuffer>} */
       bytes
@@ -5477,7 +5477,7 @@ async function bodyOf(session, { id, uri, file }) {
     if (response.status >= 400) throw new Error(`status ${response.status}`);
     return isPhoto(file) ? new Uint8Array(await response.arrayBuffer()) : await response.blob();
   } catch (error) {
-    throw new import_chunk_5ZNTCJZH.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
+    throw new import_chunk_NN3KIIYZ.ChatError("upload-failed", `The file cannot be read from its uri: ${error}`);
   }
 }
 function putInBrowser({ url, headers, body, signal, onProgress }) {
@@ -5518,11 +5518,11 @@ var Deletions = class {
   constructor(session) {
     this.#session = session;
     this.#waiting = session.storage.deletions;
-    this.#job = new import_chunk_5ZNTCJZH.Job(session, (connection) => this.#repeat(connection));
+    this.#job = new import_chunk_NN3KIIYZ.Job(session, (connection) => this.#repeat(connection));
     session.online.on(() => {
       if (this.#waiting.get().length > 0) this.#job.schedule();
     });
-    const kept = (0, import_chunk_NBNIUYZZ.derive)(
+    const kept = (0, import_chunk_LDSE47Y2.derive)(
       session.storage.outbox,
       (entries) => entries.flatMap(({ uri }) => uri && this.#isKept(uri) ? uri : [])
     );
@@ -5545,7 +5545,7 @@ var Deletions = class {
     const left = [...kept, ...await this.#attempt(connection, due)];
     if (left.length === 0) return;
     await this.#waiting.update((all) => [...all, ...left].slice(-WAITING_MAX));
-    this.#job.schedule((0, import_chunk_5ZNTCJZH.backoff)(0));
+    this.#job.schedule((0, import_chunk_NN3KIIYZ.backoff)(0));
   }
   /** @param {Connection} connection */
   async #repeat(connection) {
@@ -5553,7 +5553,7 @@ var Deletions = class {
     const left = await this.#attempt(connection, due);
     const done = due.filter((one) => !left.includes(one)).map(({ url }) => url);
     await this.#waiting.update((all) => all.filter(({ url }) => !done.includes(url)));
-    if (left.length > 0) throw (0, import_chunk_5ZNTCJZH.offline)();
+    if (left.length > 0) throw (0, import_chunk_NN3KIIYZ.offline)();
   }
   /** Returns those that have failed temporarily. @param {Connection} connection @param {Deletion[]} deletions */
   async #attempt(connection, deletions) {
@@ -5601,7 +5601,7 @@ var Sender = class {
     this.#parts = parts;
     this.#outbox = outbox;
     this.#address = address;
-    this.#job = new import_chunk_5ZNTCJZH.Job(parts.session, (connection) => this.#step(connection));
+    this.#job = new import_chunk_NN3KIIYZ.Job(parts.session, (connection) => this.#step(connection));
     for (const { on } of [parts.feed.deleted, parts.feed.rewritten, parts.session.online])
       on(() => this.#anchor = void 0);
   }
@@ -5628,13 +5628,13 @@ var Sender = class {
         await upload(this.#parts.session, connection, this.#outbox, entry);
       else await this.#deliver(connection, entry);
     } catch (thrown) {
-      (0, import_chunk_5ZNTCJZH.logUnexpected)(thrown);
-      const error = thrown instanceof import_chunk_5ZNTCJZH.ChatError ? thrown : new import_chunk_5ZNTCJZH.ChatError("unexpected", `${thrown}`, true);
+      (0, import_chunk_NN3KIIYZ.logUnexpected)(thrown);
+      const error = thrown instanceof import_chunk_NN3KIIYZ.ChatError ? thrown : new import_chunk_NN3KIIYZ.ChatError("unexpected", `${thrown}`, true);
       const isExhausted = SUSPICIOUS.includes(error.code) && ++this.#failures.suspicious >= SUSPICIOUS_ATTEMPTS;
       if (!error.isTemporary || isExhausted)
         return this.#fail(entry, entry.attempt ? "unconfirmed" : "failed", error);
       if (error !== connection.error)
-        this.#failures.retryAt = performance.now() + (0, import_chunk_5ZNTCJZH.backoff)(this.#failures.count++);
+        this.#failures.retryAt = performance.now() + (0, import_chunk_NN3KIIYZ.backoff)(this.#failures.count++);
       this.wake();
     }
   }
@@ -5667,18 +5667,18 @@ var Sender = class {
     const { groups, session } = this.#parts;
     const group = entry.isGroup ? groups.get(entry.to) : groups.find(entry.to);
     await group?.ready(connection);
-    const archive = new import_chunk_EU2TAQKI.Archive(connection, groups, entry.to);
+    const archive = new import_chunk_IQNVZRS3.Archive(connection, groups, entry.to);
     if (entry.attempt && await this.#wasStored(connection, archive, entry, entry.attempt))
       return;
     const { reply } = entry;
-    const isPrivate = reply && group?.mayBePrivate({ ...reply, nickname: (0, import_chunk_NBNIUYZZ.resourceOf)(reply.to ?? "") });
+    const isPrivate = reply && group?.mayBePrivate({ ...reply, nickname: (0, import_chunk_LDSE47Y2.resourceOf)(reply.to ?? "") });
     const content = isPrivate ? { ...entry, reply: { id: reply.id, text: "" } } : entry;
-    const stanza = await (0, import_chunk_EU2TAQKI.stanzaFor)(session, connection, content, Boolean(group));
+    const stanza = await (0, import_chunk_IQNVZRS3.stanzaFor)(session, connection, content, Boolean(group));
     const first = entry.attempt ?? {
       anchor: await this.#findAnchor(archive),
       time: Date.now()
     };
-    const attempt = { ...first, id: (0, import_chunk_NBNIUYZZ.randomId)() };
+    const attempt = { ...first, id: (0, import_chunk_LDSE47Y2.randomId)() };
     if (connection.error) throw connection.error;
     const error = this.#refusalOfOriginal(entry);
     if (error)
@@ -5711,7 +5711,7 @@ var Sender = class {
   async #findAnchor(archive) {
     if (this.#anchor && this.#parts.session.clock.now() - this.#anchor.time < ANCHOR_REUSE_MS)
       return this.#anchor.id;
-    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_5ZNTCJZH.ignoreRefusal))?.rows[0]?.id;
+    return (await archive.page({ before: "", max: 1 }).catch(import_chunk_NN3KIIYZ.ignoreRefusal))?.rows[0]?.id;
   }
   /**
    * The check before a resend. It throws if the archive cannot tell.
@@ -5729,12 +5729,12 @@ var Sender = class {
     const isComplete = anchor ? hasAnchor : Math.abs(Date.now() - time) < UNANCHORED_MS;
     if (!isReadable2 || !isComplete || !await archive.isKept(this.#parts.contacts.has(entry.to)))
       throw unconfirmed();
-    const resend = (0, import_chunk_NBNIUYZZ.export_xml)("resend", {
-      xmlns: import_chunk_5ZNTCJZH.EIDER_RESEND,
+    const resend = (0, import_chunk_LDSE47Y2.export_xml)("resend", {
+      xmlns: import_chunk_NN3KIIYZ.EIDER_RESEND,
       since: new Date(anchorTime ?? 0).toISOString()
     });
     if (!this.#parts.groups.find(entry.to))
-      await connection.request("set", resend).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+      await connection.request("set", resend).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     return false;
   }
   /**
@@ -5751,10 +5751,10 @@ var Sender = class {
     const subscriptions = [
       connection.received.on((stanza) => {
         if (stanza.attrs.id === entry.id && stanza.attrs.type === "error")
-          seen.refusal = (0, import_chunk_5ZNTCJZH.errorOf)(stanza.getChild("error"));
+          seen.refusal = (0, import_chunk_NN3KIIYZ.errorOf)(stanza.getChild("error"));
       }),
       this.#parts.feed.arrived.on(({ record }) => {
-        if (record.author === import_chunk_NBNIUYZZ.OWN && record.ids.origin === entry.id && record.kind !== "error")
+        if (record.author === import_chunk_LDSE47Y2.OWN && record.ids.origin === entry.id && record.kind !== "error")
           seen.echo = record;
       })
     ];
@@ -5767,7 +5767,7 @@ var Sender = class {
           /** @type {ChatError} */
           error
         );
-        if (!(0, import_chunk_5ZNTCJZH.isPermanent)(seen.refusal)) throw error;
+        if (!(0, import_chunk_NN3KIIYZ.isPermanent)(seen.refusal)) throw error;
       }
       await this.#parts.feed.decrypted(entry.to);
       const { record } = seen.echo || seen.refusal ? { record: seen.echo } : await lookUp(archive, entry);
@@ -5800,12 +5800,12 @@ var Sender = class {
   /** @param {Entry} entry @param {'failed' | 'unconfirmed'} state @param {ChatError} error */
   async #fail(entry, state, error) {
     this.#failures.id = "";
-    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_5ZNTCJZH.reasonOf)(error) } });
+    await this.#outbox.change(entry, { failure: { state, error: (0, import_chunk_NN3KIIYZ.reasonOf)(error) } });
   }
 };
 async function lookUp(archive, { id, attempt }) {
-  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_NBNIUYZZ.OWN) && (record.ids.origin ?? record.ids.id) === id;
-  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const isEntry = ({ record }) => (record?.isGroup || record?.author === import_chunk_LDSE47Y2.OWN) && (record.ids.origin ?? record.ids.id) === id;
+  const result = await archive.backTo((row) => isEntry(row) || row.id === attempt?.anchor).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   const anchorTime = result?.isFound ? result.rows[0].record?.time : void 0;
   return {
     record: result?.rows.find(isEntry)?.record,
@@ -5814,7 +5814,7 @@ async function lookUp(archive, { id, attempt }) {
     isReadable: Boolean(result)
   };
 }
-var unconfirmed = () => new import_chunk_5ZNTCJZH.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
+var unconfirmed = () => new import_chunk_NN3KIIYZ.ChatError("unconfirmed", "The archive cannot tell whether the message has arrived.");
 var atExit = /* @__PURE__ */ new Set();
 var isListening = false;
 function guardUnloading(session, unsent) {
@@ -5846,7 +5846,7 @@ function guardUnloading(session, unsent) {
 }
 var SLOW_UPLOAD_MS = 3e3;
 var COPY_WAIT_MS = 6e5;
-var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_NBNIUYZZ.OWN, ids: { origin: id }, time });
+var shownAt = ({ id, time, changes }) => changes ?? keyOf({ author: import_chunk_LDSE47Y2.OWN, ids: { origin: id }, time });
 function failOrphans(all) {
   const failures = /* @__PURE__ */ new Map();
   return all.map((entry) => {
@@ -5864,7 +5864,7 @@ function entriesAt(entries, to, key) {
 }
 var Outbox = class {
   /** @type {Signal<void>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   /** This tab's running uploads, by entry. @type {Map<string, {progress: number, startedAt: number}>} */
   uploads = /* @__PURE__ */ new Map();
   #parts;
@@ -5882,7 +5882,7 @@ var Outbox = class {
       this.#wakeSenders();
     });
     parts.session.online.on(() => this.#wakeSenders());
-    this.unsent = new import_chunk_NBNIUYZZ.Value(this.#listUnsent());
+    this.unsent = new import_chunk_LDSE47Y2.Value(this.#listUnsent());
     for (const source of [this.entries, this.#storage.deletions])
       source.subscribe(() => this.unsent.set(this.#listUnsent()));
     guardUnloading(parts.session, this.unsent);
@@ -5922,14 +5922,14 @@ var Outbox = class {
       const entry = {
         ...payload,
         ...progress,
-        id: (0, import_chunk_NBNIUYZZ.randomId)(),
+        id: (0, import_chunk_LDSE47Y2.randomId)(),
         captionOf: isCaption ? added.at(-1)?.id : void 0
       };
       if (entry.reply?.isEncrypted && !isEncrypted)
         entry.reply = { ...entry.reply, text: "" };
       const { kind } = this.recordOf(entry);
       if (!entry.changes && kind !== "message")
-        throw (0, import_chunk_5ZNTCJZH.invalid)("The elements need a namespace of your own.");
+        throw (0, import_chunk_NN3KIIYZ.invalid)("The elements need a namespace of your own.");
       added.push(entry);
     }
     if (blob)
@@ -5950,8 +5950,8 @@ var Outbox = class {
     await session.connected();
     const isDone = () => !isBeingCopied(this.entries.get(), urls);
     const values = [this.entries, session.status];
-    await (0, import_chunk_NBNIUYZZ.until)(() => isDone() || !session.connection, values, COPY_WAIT_MS);
-    if (!isDone()) throw (0, import_chunk_5ZNTCJZH.offline)("A forward of the file is still waiting.");
+    await (0, import_chunk_LDSE47Y2.until)(() => isDone() || !session.connection, values, COPY_WAIT_MS);
+    if (!isDone()) throw (0, import_chunk_NN3KIIYZ.offline)("A forward of the file is still waiting.");
   }
   /** Resolves when the server has stored an entry that was just added. @param {string} id @returns {Promise<void>} */
   stored(id) {
@@ -5964,11 +5964,11 @@ var Outbox = class {
         const isEnding = session.isStopped || session.isLoggingOut || !this.#storage.device.get();
         if (entry?.failure)
           reject(
-            Object.assign(new import_chunk_5ZNTCJZH.ChatError(entry.failure.error.code), entry.failure.error)
+            Object.assign(new import_chunk_NN3KIIYZ.ChatError(entry.failure.error.code), entry.failure.error)
           );
         else if (isEnding)
           reject(
-            new import_chunk_5ZNTCJZH.ChatError(
+            new import_chunk_NN3KIIYZ.ChatError(
               "closed",
               "The client was closed before the message was stored."
             )
@@ -5976,7 +5976,7 @@ var Outbox = class {
         else if (!entry && last?.attempt) resolve(void 0);
         else if (!entry)
           reject(
-            new import_chunk_5ZNTCJZH.ChatError(
+            new import_chunk_NN3KIIYZ.ChatError(
               "unconfirmed",
               "The message was discarded, or another tab has sent it."
             )
@@ -6067,17 +6067,17 @@ var Outbox = class {
     const { id, to, time, file, url } = entry;
     const group = this.#parts.groups.find(to);
     const isGroup = entry.isGroup || Boolean(group);
-    const lacksWebUrl = file && !(0, import_chunk_NBNIUYZZ.isWebUrl)(url);
-    const payload = (0, import_chunk_NBNIUYZZ.readPayload)(
-      (0, import_chunk_NBNIUYZZ.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
+    const lacksWebUrl = file && !(0, import_chunk_LDSE47Y2.isWebUrl)(url);
+    const payload = (0, import_chunk_LDSE47Y2.readPayload)(
+      (0, import_chunk_LDSE47Y2.compose)(lacksWebUrl ? { ...entry, url: "https://localhost" } : entry, isGroup)
     );
     if (lacksWebUrl && payload.kind === "message") {
       const location = url ? { url } : { progress: this.uploads.get(id)?.progress ?? 0 };
-      payload.content.file = { ...(0, import_chunk_NBNIUYZZ.infoOf)(payload.content.file ?? file), ...location };
+      payload.content.file = { ...(0, import_chunk_LDSE47Y2.infoOf)(payload.content.file ?? file), ...location };
     }
     if (entry.isEncrypted && payload.kind === "message") payload.content.encryption = {};
     const author = {
-      author: import_chunk_NBNIUYZZ.OWN,
+      author: import_chunk_LDSE47Y2.OWN,
       sender: this.#parts.session.account,
       nickname: group?.nickname
     };
@@ -6123,9 +6123,9 @@ var Finder = class {
     const found = /* @__PURE__ */ new Map();
     for (const { address = "", name, nickname } of candidates) {
       const known2 = [names.of(address), name, nickname];
-      const searched = [...known2, (0, import_chunk_NBNIUYZZ.userOf)(address)].join(" ");
+      const searched = [...known2, (0, import_chunk_LDSE47Y2.userOf)(address)].join(" ");
       const isPerson = address.includes("@") && address !== session.account;
-      if (isPerson && (0, import_chunk_NBNIUYZZ.matchesName)(searched, text)) {
+      if (isPerson && (0, import_chunk_LDSE47Y2.matchesName)(searched, text)) {
         found.set(address, found.get(address) ?? known2.find(Boolean));
       }
     }
@@ -6135,18 +6135,18 @@ var Finder = class {
   async #readMembers(connection) {
     const own = this.#parts.groups.all().filter((group) => group.isLocal && group.takesPart);
     const lists = own.slice(0, GROUPS_MAX).map(async (group) => {
-      await group.ready(connection).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
-      return group.info && !group.isPublic ? (0, import_chunk_NBNIUYZZ.readMembers)(connection, group) : [];
+      await group.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
+      return group.info && !group.isPublic ? (0, import_chunk_LDSE47Y2.readMembers)(connection, group) : [];
     });
     return (await Promise.all(lists)).flat();
   }
 };
 async function searchHost(connection, words) {
-  const host = (0, import_chunk_NBNIUYZZ.domainOf)(connection.account);
-  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_NBNIUYZZ.export_xml)(field, {}, word)));
+  const host = (0, import_chunk_LDSE47Y2.domainOf)(connection.account);
+  const fields = words.slice(0, 2).flatMap((word) => SEARCH_FIELDS.map((field) => (0, import_chunk_LDSE47Y2.export_xml)(field, {}, word)));
   const results = await Promise.all(
     fields.map(
-      (field) => connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.SEARCH }, field), host).catch(import_chunk_5ZNTCJZH.ignoreRefusal)
+      (field) => connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.SEARCH }, field), host).catch(import_chunk_NN3KIIYZ.ignoreRefusal)
     )
   );
   const items = results.flatMap((result) => result?.getChildren("item") ?? []);
@@ -6161,35 +6161,35 @@ var INVITE = "urn:xmpp:invite#invite";
 var INVITE_TO_ROOM = "urn:eider:invite#room";
 var CONTACT_URI = /^xmpp:([^?]+)\?roster(?:;[^;]*)*?;preauth=([^;]+)/;
 async function mayInvite(session) {
-  const query = (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_ITEMS, node: import_chunk_5ZNTCJZH.COMMANDS });
-  const commands = await session.request("get", query, (0, import_chunk_NBNIUYZZ.domainOf)(session.account)).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+  const query = (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.DISCO_ITEMS, node: import_chunk_NN3KIIYZ.COMMANDS });
+  const commands = await session.request("get", query, (0, import_chunk_LDSE47Y2.domainOf)(session.account)).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
   return Boolean(commands?.getChildren("item").some(({ attrs }) => attrs.node === INVITE));
 }
 function command(session, { node, action = "execute", started }, answer) {
-  const attributes = { xmlns: import_chunk_5ZNTCJZH.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
-  return session.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("command", attributes, answer), (0, import_chunk_NBNIUYZZ.domainOf)(session.account));
+  const attributes = { xmlns: import_chunk_NN3KIIYZ.COMMANDS, node, action, sessionid: started?.attrs.sessionid };
+  return session.request("set", (0, import_chunk_LDSE47Y2.export_xml)("command", attributes, answer), (0, import_chunk_LDSE47Y2.domainOf)(session.account));
 }
 async function invitationLimits(session) {
   const started = await command(session, { node: INVITE_TO_ROOM });
   await command(session, { node: INVITE_TO_ROOM, action: "cancel", started });
-  const hours = Number((0, import_chunk_NBNIUYZZ.fieldOf)(started, "valid-hours")) || void 0;
-  return { people: Number((0, import_chunk_NBNIUYZZ.fieldOf)(started, "uses-max") ?? 1), hours };
+  const hours = Number((0, import_chunk_LDSE47Y2.fieldOf)(started, "valid-hours")) || void 0;
+  return { people: Number((0, import_chunk_LDSE47Y2.fieldOf)(started, "uses-max") ?? 1), hours };
 }
 async function invitationLink(session, { group, people = 1, hours }) {
   if (![people, hours ?? 1].every((number) => Number.isSafeInteger(number) && number > 0))
-    throw (0, import_chunk_5ZNTCJZH.invalid)("The options people and hours must be whole numbers above 0.");
+    throw (0, import_chunk_NN3KIIYZ.invalid)("The options people and hours must be whole numbers above 0.");
   const hasLimits = people > 1 || hours !== void 0;
-  if (hasLimits && !group) throw (0, import_chunk_5ZNTCJZH.invalid)("The options people and hours need a group.");
+  if (hasLimits && !group) throw (0, import_chunk_NN3KIIYZ.invalid)("The options people and hours need a group.");
   const node = group ? INVITE_TO_ROOM : INVITE;
-  const room = group && (0, import_chunk_NBNIUYZZ.normalise)(group);
+  const room = group && (0, import_chunk_LDSE47Y2.normalise)(group);
   let result = await command(session, { node });
   if (room) {
-    const answer = (0, import_chunk_NBNIUYZZ.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
+    const answer = (0, import_chunk_LDSE47Y2.form)({ room, uses: `${people}`, "valid-hours": hours?.toString() });
     result = await command(session, { node, started: result }, answer);
   }
-  const link = (0, import_chunk_NBNIUYZZ.fieldOf)(result, "landing-url");
+  const link = (0, import_chunk_LDSE47Y2.fieldOf)(result, "landing-url");
   if (!link)
-    throw new import_chunk_5ZNTCJZH.ChatError(
+    throw new import_chunk_NN3KIIYZ.ChatError(
       "not-allowed",
       result?.getChildText("note") ?? "The server has created no link."
     );
@@ -6198,10 +6198,10 @@ async function invitationLink(session, { group, people = 1, hours }) {
 function readInvitationUri(uri) {
   const [, inviter, token] = CONTACT_URI.exec(uri) ?? [];
   try {
-    if (token) return { inviter: (0, import_chunk_NBNIUYZZ.normalise)(decodeURIComponent(inviter)), token };
+    if (token) return { inviter: (0, import_chunk_LDSE47Y2.normalise)(decodeURIComponent(inviter)), token };
   } catch {
   }
-  throw (0, import_chunk_5ZNTCJZH.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
+  throw (0, import_chunk_NN3KIIYZ.invalid)("The invitation must have the form xmpp:ADDRESS?roster;preauth=TOKEN.");
 }
 var SHOW = { online: void 0, away: "away", busy: "dnd" };
 var REPORTED_CHARACTERS = 4096;
@@ -6212,25 +6212,25 @@ function peopleActions(parts) {
   async function changeBlock(action, address, report) {
     await session.request(
       "set",
-      (0, import_chunk_NBNIUYZZ.export_xml)(action, { xmlns: import_chunk_5ZNTCJZH.BLOCKING }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid: (0, import_chunk_NBNIUYZZ.normalise)(address) }, report))
+      (0, import_chunk_LDSE47Y2.export_xml)(action, { xmlns: import_chunk_NN3KIIYZ.BLOCKING }, (0, import_chunk_LDSE47Y2.export_xml)("item", { jid: (0, import_chunk_LDSE47Y2.normalise)(address) }, report))
     );
   }
   return {
     contacts: contacts.list,
     requests: contacts.requests,
     blocked: contacts.blocked,
-    add: async (address, name) => add(parts, (0, import_chunk_NBNIUYZZ.normalise)(address), name),
-    remove: async (address) => remove(parts, (0, import_chunk_NBNIUYZZ.normalise)(address)),
+    add: async (address, name) => add(parts, (0, import_chunk_LDSE47Y2.normalise)(address), name),
+    remove: async (address) => remove(parts, (0, import_chunk_LDSE47Y2.normalise)(address)),
     block: (address) => changeBlock("block", address),
     unblock: (address) => changeBlock("unblock", address),
     report({ conversation, nickname, ids, text, file, encryption }, reason, { includesText } = {}) {
       const by = nickname ? conversation : session.account;
-      const evidence = ids.stanza && (0, import_chunk_NBNIUYZZ.export_xml)("stanza-id", { xmlns: import_chunk_5ZNTCJZH.STANZA_ID, by, id: ids.stanza });
+      const evidence = ids.stanza && (0, import_chunk_LDSE47Y2.export_xml)("stanza-id", { xmlns: import_chunk_NN3KIIYZ.STANZA_ID, by, id: ids.stanza });
       const body = includesText && encryption && [text, file?.url].filter(Boolean).join("\n").slice(0, REPORTED_CHARACTERS);
-      const decrypted = body && (0, import_chunk_NBNIUYZZ.export_xml)("decrypted", { xmlns: import_chunk_5ZNTCJZH.EIDER_REPORT, id: ids.stanza }, body);
-      const report = (0, import_chunk_NBNIUYZZ.export_xml)(
+      const decrypted = body && (0, import_chunk_LDSE47Y2.export_xml)("decrypted", { xmlns: import_chunk_NN3KIIYZ.EIDER_REPORT, id: ids.stanza }, body);
+      const report = (0, import_chunk_LDSE47Y2.export_xml)(
         "report",
-        { xmlns: import_chunk_5ZNTCJZH.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
+        { xmlns: import_chunk_NN3KIIYZ.REPORTING, reason: `urn:xmpp:reporting:${reason}` },
         evidence,
         decrypted
       );
@@ -6240,7 +6240,7 @@ function peopleActions(parts) {
         report
       );
     },
-    isStranger: (address) => !session.strangers.isAccepted((0, import_chunk_NBNIUYZZ.normalise)(address)),
+    isStranger: (address) => !session.strangers.isAccepted((0, import_chunk_LDSE47Y2.normalise)(address)),
     find: (words) => finder.find(words),
     async names(addresses) {
       await names.load(addresses);
@@ -6251,7 +6251,7 @@ function peopleActions(parts) {
       return known(addresses, (address) => names.pictureOf(address));
     },
     onProfile: profiles.changed.on,
-    profile: async (address) => profiles.get((0, import_chunk_NBNIUYZZ.normalise)(address)),
+    profile: async (address) => profiles.get((0, import_chunk_LDSE47Y2.normalise)(address)),
     setProfile: (changes) => profiles.change(session.account, changes),
     setPresence(presence) {
       session.show = SHOW[presence];
@@ -6262,7 +6262,7 @@ function peopleActions(parts) {
     invitationLink: (options = {}) => invitationLink(session, options),
     async acceptInvitation(uri) {
       const { inviter, token } = readInvitationUri(uri);
-      await add(parts, inviter, void 0, (0, import_chunk_NBNIUYZZ.export_xml)("preauth", { xmlns: import_chunk_5ZNTCJZH.PREAUTH, token }));
+      await add(parts, inviter, void 0, (0, import_chunk_LDSE47Y2.export_xml)("preauth", { xmlns: import_chunk_NN3KIIYZ.PREAUTH, token }));
       return inviter;
     }
   };
@@ -6270,10 +6270,10 @@ function peopleActions(parts) {
 async function add({ session, contacts }, jid, name, preauth) {
   const connection = await session.connected();
   const old = contacts.items.get(jid);
-  const item = (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
-  await connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.ROSTER }, item));
-  connection.send((0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: jid, type: "subscribed" }));
-  connection.send((0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
+  const item = (0, import_chunk_LDSE47Y2.export_xml)("item", { jid, name: name ?? old?.attrs.name }, old?.getChildren("group"));
+  await connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.ROSTER }, item));
+  connection.send((0, import_chunk_LDSE47Y2.export_xml)("presence", { to: jid, type: "subscribed" }));
+  connection.send((0, import_chunk_LDSE47Y2.export_xml)("presence", { to: jid, type: "subscribe" }, preauth));
   await connection.acknowledged();
 }
 async function remove({ session, contacts }, jid) {
@@ -6281,10 +6281,10 @@ async function remove({ session, contacts }, jid) {
   if (contacts.has(jid)) {
     await connection.request(
       "set",
-      (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.ROSTER }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid, subscription: "remove" }))
+      (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.ROSTER }, (0, import_chunk_LDSE47Y2.export_xml)("item", { jid, subscription: "remove" }))
     );
   }
-  connection.send((0, import_chunk_NBNIUYZZ.export_xml)("presence", { to: jid, type: "unsubscribed" }));
+  connection.send((0, import_chunk_LDSE47Y2.export_xml)("presence", { to: jid, type: "unsubscribed" }));
   await connection.acknowledged();
   contacts.removeRequest(jid);
 }
@@ -6294,20 +6294,20 @@ var PRESENCES = (
 );
 var addressesIn = (list) => list?.getChildren("item").flatMap(({ attrs }) => attrs.jid ?? []) ?? [];
 var Contacts = class {
-  list = new import_chunk_NBNIUYZZ.Value(
+  list = new import_chunk_LDSE47Y2.Value(
     /** @type {Contact[]} */
     []
   );
-  requests = new import_chunk_NBNIUYZZ.Value(
+  requests = new import_chunk_LDSE47Y2.Value(
     /** @type {string[]} */
     []
   );
-  blocked = new import_chunk_NBNIUYZZ.Value(
+  blocked = new import_chunk_LDSE47Y2.Value(
     /** @type {string[]} */
     []
   );
   /** The addresses of those whose name in the roster may have changed. @type {Signal<string[]>} */
-  renamed = new import_chunk_NBNIUYZZ.Signal();
+  renamed = new import_chunk_LDSE47Y2.Signal();
   /** Roster items by address. @type {Map<string, Element>} */
   items = /* @__PURE__ */ new Map();
   /** By address, and then by device. @type {Map<string, Map<string, Contact['presence']>>} */
@@ -6317,8 +6317,8 @@ var Contacts = class {
   constructor(session) {
     session.loaders.push(async (connection) => {
       const [roster, blocked] = await Promise.all(
-        [(0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.ROSTER }), (0, import_chunk_NBNIUYZZ.export_xml)("blocklist", { xmlns: import_chunk_5ZNTCJZH.BLOCKING })].map(
-          (query) => session.cache.get(connection, query).catch(import_chunk_5ZNTCJZH.ignoreRefusal)
+        [(0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.ROSTER }), (0, import_chunk_LDSE47Y2.export_xml)("blocklist", { xmlns: import_chunk_NN3KIIYZ.BLOCKING })].map(
+          (query) => session.cache.get(connection, query).catch(import_chunk_NN3KIIYZ.ignoreRefusal)
         )
       );
       const before = [...this.items.keys()];
@@ -6330,7 +6330,7 @@ var Contacts = class {
       this.renamed.emit(before.filter((address) => !this.has(address)));
     });
     session.stanzas.on((stanza) => {
-      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_5ZNTCJZH.MUC_USER))
+      if (stanza.is("presence") && !stanza.getChild("x", import_chunk_NN3KIIYZ.MUC_USER))
         this.#receivePresence(stanza);
       if (stanza.is("iq") && stanza.attrs.type === "set" && session.isFromAccount(stanza))
         this.#receivePush(stanza);
@@ -6342,7 +6342,7 @@ var Contacts = class {
   }
   /** An entry also blocks what belongs to it: a domain its users, and a person her devices. @param {string} address */
   isBlocked(address) {
-    const entries = [address, (0, import_chunk_NBNIUYZZ.bare)(address), (0, import_chunk_NBNIUYZZ.domainOf)(address)];
+    const entries = [address, (0, import_chunk_LDSE47Y2.bare)(address), (0, import_chunk_LDSE47Y2.domainOf)(address)];
     return this.blocked.get().some((one) => entries.includes(one));
   }
   /** @param {string} address */
@@ -6362,9 +6362,9 @@ var Contacts = class {
     const [change] = stanza.getChildElements();
     const named = addressesIn(change);
     const others = this.blocked.get().filter((address) => !named.includes(address));
-    if (change?.is("query", import_chunk_5ZNTCJZH.ROSTER)) this.#applyRoster(change);
-    if (change?.is("block", import_chunk_5ZNTCJZH.BLOCKING)) this.blocked.set([...others, ...named]);
-    if (change?.is("unblock", import_chunk_5ZNTCJZH.BLOCKING)) this.blocked.set(named.length ? others : []);
+    if (change?.is("query", import_chunk_NN3KIIYZ.ROSTER)) this.#applyRoster(change);
+    if (change?.is("block", import_chunk_NN3KIIYZ.BLOCKING)) this.blocked.set([...others, ...named]);
+    if (change?.is("unblock", import_chunk_NN3KIIYZ.BLOCKING)) this.blocked.set(named.length ? others : []);
   }
   /** @param {Element | undefined} roster */
   #applyRoster(roster) {
@@ -6380,7 +6380,7 @@ var Contacts = class {
   /** @param {Element} stanza */
   #receivePresence(stanza) {
     const { from = "", type } = stanza.attrs;
-    const address = (0, import_chunk_NBNIUYZZ.bare)(from);
+    const address = (0, import_chunk_LDSE47Y2.bare)(from);
     if (type === "subscribe")
       this.requests.set([.../* @__PURE__ */ new Set([...this.requests.get(), address])]);
     if (type === "unsubscribe") this.removeRequest(address);
@@ -6410,13 +6410,13 @@ var Contacts = class {
         ...groups.length > 0 && { groups }
       };
     });
-    this.list.set((0, import_chunk_NBNIUYZZ.reuse)(this.list.get(), contacts, (contact) => contact.address));
+    this.list.set((0, import_chunk_LDSE47Y2.reuse)(this.list.get(), contacts, (contact) => contact.address));
   }
 };
 var SEARCHED_MAX = 1e3;
 var Strangers = class {
   /** The user may have accepted somebody. @type {Signal<void>} */
-  changed = new import_chunk_NBNIUYZZ.Signal();
+  changed = new import_chunk_LDSE47Y2.Signal();
   /** The conversations in which the user is known to have written. @type {Set<string>} */
   written = /* @__PURE__ */ new Set();
   /** The other person of the latest call, whose requests can follow its end. */
@@ -6455,7 +6455,7 @@ var Strangers = class {
         ask,
         approved
       } = contacts.items.get(address)?.attrs ?? {};
-      const isContact = subscription !== "none" || ask === "subscribe" || (0, import_chunk_NBNIUYZZ.isTrue)(approved);
+      const isContact = subscription !== "none" || ask === "subscribe" || (0, import_chunk_LDSE47Y2.isTrue)(approved);
       return isContact || address === session.account || this.written.has(address);
     }
     const isImposed = group.membership === "subscriber" && !(group.bookmark && group.isLocal) && (!group.isListed || group.isAddedByUser);
@@ -6471,21 +6471,21 @@ var Strangers = class {
   /** Whether somebody is accepted, or sees the session anyway, as its server or in a call or group. @param {string} full */
   isKnown(full) {
     const { session, groups } = this.#parts;
-    const address = (0, import_chunk_NBNIUYZZ.bare)(full);
-    const own = [(0, import_chunk_NBNIUYZZ.domainOf)(session.account), ...Object.values(session.services ?? {})];
+    const address = (0, import_chunk_LDSE47Y2.bare)(full);
+    const own = [(0, import_chunk_LDSE47Y2.domainOf)(session.account), ...Object.values(session.services ?? {})];
     const isShared = (group) => group.isJoined && (group.address === address || group.showsAddresses && [...group.occupants.values()].some((one) => one.address === address));
     return [...own, this.callPeer].includes(address) || this.isAccepted(address) || groups.all().some(isShared);
   }
   /** The same, once the contacts are loaded and the archive is searched. @param {string} full */
   async isKnownByNow(full) {
     await this.#parts.session.connected();
-    return this.isKnown(full) || this.isAcceptedByNow((0, import_chunk_NBNIUYZZ.bare)(full));
+    return this.isKnown(full) || this.isAcceptedByNow((0, import_chunk_LDSE47Y2.bare)(full));
   }
   /** Whether a profile may be requested. If not, `profiles.changed` reports when it may. @param {string} address */
   async mayAsk(address) {
     const { session, contacts, groups, names } = this.#parts;
-    const isLocal = groups.find(address)?.isLocal || (0, import_chunk_NBNIUYZZ.domainOf)(address) === (0, import_chunk_NBNIUYZZ.domainOf)(session.account);
-    const mayAsk = isLocal && address === (0, import_chunk_NBNIUYZZ.bare)(address) || await this.isKnownByNow(address) || !contacts.has(address) && (await names.read([address])).has(address) || this.isKnown(address);
+    const isLocal = groups.find(address)?.isLocal || (0, import_chunk_LDSE47Y2.domainOf)(address) === (0, import_chunk_LDSE47Y2.domainOf)(session.account);
+    const mayAsk = isLocal && address === (0, import_chunk_LDSE47Y2.bare)(address) || await this.isKnownByNow(address) || !contacts.has(address) && (await names.read([address])).has(address) || this.isKnown(address);
     if (!mayAsk) this.#unasked.add(address);
     return mayAsk;
   }
@@ -6494,9 +6494,9 @@ var Strangers = class {
     const { session, groups } = this.#parts;
     const connection = await session.connected();
     if (this.#searches.size >= SEARCHED_MAX) this.#searches.clear();
-    const search = this.#searches.get(address) ?? new import_chunk_EU2TAQKI.Archive(connection, groups, address).rawPage({ before: "", max: import_chunk_EU2TAQKI.PAGE_ROWS_MAX }).then(
+    const search = this.#searches.get(address) ?? new import_chunk_IQNVZRS3.Archive(connection, groups, address).rawPage({ before: "", max: import_chunk_IQNVZRS3.PAGE_ROWS_MAX }).then(
       ({ rows }) => rows.forEach(({ record }) => this.#note(record)),
-      import_chunk_5ZNTCJZH.ignoreRefusal
+      import_chunk_NN3KIIYZ.ignoreRefusal
     );
     this.#searches.set(address, search);
     search.catch(() => this.#searches.delete(address));
@@ -6521,25 +6521,25 @@ var Pubsub = class {
     this.#session = session;
   }
   /** @param {string} node @param {api.XmlElement} payload @param {{id?: string, service?: string, public?: boolean}} options */
-  async publish(node, payload, { id = (0, import_chunk_NBNIUYZZ.randomId)(), service, public: isPublic } = {}) {
-    const item = (0, import_chunk_NBNIUYZZ.export_xml)("publish", { node }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }, (0, import_chunk_NBNIUYZZ.fromPlain)(payload)));
+  async publish(node, payload, { id = (0, import_chunk_LDSE47Y2.randomId)(), service, public: isPublic } = {}) {
+    const item = (0, import_chunk_LDSE47Y2.export_xml)("publish", { node }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, (0, import_chunk_LDSE47Y2.fromPlain)(payload)));
     const to = await this.#service(service);
     const isPep = to.includes("@");
-    const send = (...children) => this.#session.request("set", (0, import_chunk_DITDNYCI.pubsub)(...children), to);
-    const settings = (model, name, type = name) => (0, import_chunk_NBNIUYZZ.export_xml)(
+    const send = (...children) => this.#session.request("set", (0, import_chunk_LDSE47Y2.pubsub)(...children), to);
+    const settings = (model, name, type = name) => (0, import_chunk_LDSE47Y2.export_xml)(
       name,
       {},
-      (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.PUBSUB}#${type}`, "pubsub#access_model": model })
+      (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: `${import_chunk_NN3KIIYZ.PUBSUB}#${type}`, "pubsub#access_model": model })
     );
     if (!isPublic && to === this.#session.account) return send(item).then(() => id);
     for (const model of isPublic ? ["open"] : PRIVATE_MODELS) {
       try {
         await send(item, settings(model, "publish-options"));
       } catch (error) {
-        const code = error instanceof import_chunk_5ZNTCJZH.ChatError && error.code;
+        const code = error instanceof import_chunk_NN3KIIYZ.ChatError && error.code;
         if (code === "item-not-found")
           await send(
-            (0, import_chunk_NBNIUYZZ.export_xml)("create", { node }),
+            (0, import_chunk_LDSE47Y2.export_xml)("create", { node }),
             settings(model, "configure", "node_config")
           );
         else if (code !== "conflict") throw error;
@@ -6548,7 +6548,7 @@ var Pubsub = class {
       }
       return id;
     }
-    throw new import_chunk_5ZNTCJZH.ChatError(
+    throw new import_chunk_NN3KIIYZ.ChatError(
       "conflict",
       `The node ${node} is open to anybody, or full. Pass { public: true } for an open node, or change its settings.`
     );
@@ -6558,7 +6558,7 @@ var Pubsub = class {
     const session = this.#session;
     const to = await this.#service(service);
     const view = { to, node };
-    const items = new import_chunk_NBNIUYZZ.Value(
+    const items = new import_chunk_LDSE47Y2.Value(
       /** @type {api.PubsubItem[]} */
       []
     );
@@ -6567,13 +6567,13 @@ var Pubsub = class {
       if (!this.#views.has(view)) return;
       await connection.request(
         "set",
-        (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("subscribe", { node, jid: connection.fullAddress })),
+        (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("subscribe", { node, jid: connection.fullAddress })),
         to
       );
       meanwhile = [];
       const result = await connection.request(
         "get",
-        (0, import_chunk_DITDNYCI.pubsub)((0, import_chunk_NBNIUYZZ.export_xml)("items", { node, max_items: ITEMS_MAX })),
+        (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node, max_items: ITEMS_MAX })),
         to
       );
       items.set(
@@ -6584,14 +6584,14 @@ var Pubsub = class {
       );
       meanwhile = void 0;
     };
-    const reload = new import_chunk_5ZNTCJZH.Job(session, load);
+    const reload = new import_chunk_NN3KIIYZ.Job(session, load);
     const subscriptions = [
       session.online.on(() => reload.schedule()),
       session.stanzas.on((stanza) => {
-        const event = stanza.getChild("event", import_chunk_5ZNTCJZH.EVENT)?.getChildElements()[0];
+        const event = stanza.getChild("event", import_chunk_NN3KIIYZ.EVENT)?.getChildElements()[0];
         if ((stanza.attrs.from ?? session.account) !== to || event?.attrs.node !== node)
           return;
-        const changes = (0, import_chunk_DITDNYCI.eventOf)(stanza, node)?.getChildElements() ?? [event];
+        const changes = (0, import_chunk_LDSE47Y2.eventOf)(stanza, node)?.getChildElements() ?? [event];
         meanwhile?.push(...changes);
         items.set(changes.reduce(applyChange, items.get()));
       })
@@ -6600,10 +6600,10 @@ var Pubsub = class {
       for (const unsubscribe of subscriptions) unsubscribe();
       this.#views.delete(view);
       if ([...this.#views].some((other) => other.to === to && other.node === node)) return;
-      const request = (0, import_chunk_DITDNYCI.pubsub)(
-        (0, import_chunk_NBNIUYZZ.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
+      const request = (0, import_chunk_LDSE47Y2.pubsub)(
+        (0, import_chunk_LDSE47Y2.export_xml)("unsubscribe", { node, jid: session.connection?.fullAddress })
       );
-      await session.connection?.request("set", request, to).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      await session.connection?.request("set", request, to).catch(import_chunk_NN3KIIYZ.logUnexpected);
     };
     this.#views.add(view);
     await session.connected().then(load).catch((error) => close().then(() => Promise.reject(error)));
@@ -6613,8 +6613,8 @@ var Pubsub = class {
   async #service(named) {
     await this.#session.connected();
     const service = named ?? this.#session.services?.pubsub;
-    if (!service) throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The server has no pubsub service.");
-    return (0, import_chunk_NBNIUYZZ.normalise)(service);
+    if (!service) throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The server has no pubsub service.");
+    return (0, import_chunk_LDSE47Y2.normalise)(service);
   }
 };
 function applyChange(items, change) {
@@ -6622,7 +6622,7 @@ function applyChange(items, change) {
   const { id = "" } = change.attrs;
   const others = items.filter((item) => item.id !== id);
   const [payload] = change.getChildElements();
-  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_NBNIUYZZ.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
+  return change.is("item") ? [...others, { id, payload: payload && (0, import_chunk_LDSE47Y2.toPlain)(payload) }].slice(-ITEMS_MAX) : others;
 }
 var VOIP = ".voip";
 function fieldsOf(target) {
@@ -6636,7 +6636,7 @@ function fieldsOf(target) {
   }
   const { service, token, silent, sandbox, topic } = target;
   if (!service || !token || typeof token !== "string")
-    throw (0, import_chunk_5ZNTCJZH.invalid)("A push registration needs a service and a token.");
+    throw (0, import_chunk_NN3KIIYZ.invalid)("A push registration needs a service and a token.");
   return {
     service,
     device_id: token,
@@ -6654,24 +6654,24 @@ async function unsubscribeBrowser(endpoint) {
 }
 function pushActions(session, hasPush) {
   const enabled = {};
-  const service = { xmlns: import_chunk_5ZNTCJZH.PUSH, jid: (0, import_chunk_NBNIUYZZ.domainOf)(session.account) };
+  const service = { xmlns: import_chunk_NN3KIIYZ.PUSH, jid: (0, import_chunk_LDSE47Y2.domainOf)(session.account) };
   async function register(suffix, fields) {
     const connection = await session.connected();
     if (fields && session.isLoggingOut) return;
     const attrs = { ...service, node: session.storage.device.get()?.tag + suffix };
     await connection.request(
       "set",
-      fields ? (0, import_chunk_NBNIUYZZ.export_xml)("enable", attrs, (0, import_chunk_NBNIUYZZ.form)(fields)) : (0, import_chunk_NBNIUYZZ.export_xml)("disable", attrs)
+      fields ? (0, import_chunk_LDSE47Y2.export_xml)("enable", attrs, (0, import_chunk_LDSE47Y2.form)(fields)) : (0, import_chunk_LDSE47Y2.export_xml)("disable", attrs)
     );
     enabled[suffix] = fields;
     if (!suffix) hasPush.set(Boolean(fields));
   }
-  const renewal = new import_chunk_5ZNTCJZH.Job(session, async () => {
+  const renewal = new import_chunk_NN3KIIYZ.Job(session, async () => {
     for (const suffix in enabled) if (enabled[suffix]) await register(suffix, enabled[suffix]);
   });
   session.online.on(() => renewal.schedule());
   return {
-    key: async () => (await session.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("vapid", { xmlns: import_chunk_5ZNTCJZH.EIDER_PUSH })))?.text() ?? "",
+    key: async () => (await session.request("get", (0, import_chunk_LDSE47Y2.export_xml)("vapid", { xmlns: import_chunk_NN3KIIYZ.EIDER_PUSH })))?.text() ?? "",
     async enable(target) {
       const fields = fieldsOf(target);
       const pushEndpoint = fields.endpoint;
@@ -6687,7 +6687,7 @@ function pushActions(session, hasPush) {
       });
     },
     async disable(node) {
-      await (node ? session.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("disable", { ...service, node })) : (
+      await (node ? session.request("set", (0, import_chunk_LDSE47Y2.export_xml)("disable", { ...service, node })) : (
         // An earlier run of the app may have registered for PushKit.
         Promise.all([register(""), register(VOIP)])
       ));
@@ -6708,8 +6708,8 @@ var Clock = class {
   /** @param {import('./protocol/connection.js').Connection} connection */
   async synchronise(connection) {
     const sent = Date.now();
-    const request = (0, import_chunk_NBNIUYZZ.export_xml)("time", { xmlns: import_chunk_5ZNTCJZH.TIME });
-    const answer = await connection.request("get", request, (0, import_chunk_NBNIUYZZ.domainOf)(connection.account)).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const request = (0, import_chunk_LDSE47Y2.export_xml)("time", { xmlns: import_chunk_NN3KIIYZ.TIME });
+    const answer = await connection.request("get", request, (0, import_chunk_LDSE47Y2.domainOf)(connection.account)).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     const time = Date.parse(answer?.getChildText("utc") ?? "");
     if (!time) return;
     const [least, most] = [time - Date.now(), time + PRECISION_MS - sent];
@@ -6717,7 +6717,7 @@ var Clock = class {
     const clockOffsetMs = [0, stored].find((one) => least <= one && one <= most) ?? Math.round((least + most) / 2);
     this.#offsetMs = clockOffsetMs;
     if (clockOffsetMs !== stored)
-      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      this.#device.update((device) => device && { ...device, clockOffsetMs }).catch(import_chunk_NN3KIIYZ.logUnexpected);
   }
 };
 var TAG = "eider-etag";
@@ -6745,11 +6745,11 @@ var CONGESTION_BYTES = 256 * 1024;
 var STANZAS = ["message", "presence", "iq"];
 var Connection = class {
   /** @type {Signal<Element>} */
-  received = new import_chunk_NBNIUYZZ.Signal();
+  received = new import_chunk_LDSE47Y2.Signal();
   /** @type {Signal<ChatError>} */
-  ended = new import_chunk_NBNIUYZZ.Signal();
+  ended = new import_chunk_LDSE47Y2.Signal();
   /** So much has arrived that the server's queue may have been full, which then drops copies. @type {Signal<void>} */
-  congested = new import_chunk_NBNIUYZZ.Signal();
+  congested = new import_chunk_LDSE47Y2.Signal();
   /** Why it has ended. @type {ChatError | undefined} */
   error;
   /** The session's address, once it is bound. */
@@ -6779,7 +6779,7 @@ var Connection = class {
     this.account = address;
     this.#socket = /** @type {WebSocket} */
     new Socket(url, "xmpp");
-    this.#socket.onopen = () => this.send((0, import_chunk_NBNIUYZZ.export_xml)("open", { xmlns: import_chunk_5ZNTCJZH.FRAMING, to: (0, import_chunk_NBNIUYZZ.domainOf)(address), version: "1.0" }));
+    this.#socket.onopen = () => this.send((0, import_chunk_LDSE47Y2.export_xml)("open", { xmlns: import_chunk_NN3KIIYZ.FRAMING, to: (0, import_chunk_LDSE47Y2.domainOf)(address), version: "1.0" }));
     this.#socket.onmessage = ({ data }) => this.#receive(String(data));
     this.#socket.onclose = this.#socket.onerror = () => this.drop();
     this.#watch();
@@ -6787,11 +6787,11 @@ var Connection = class {
   /** Does nothing if the connection has ended. @param {Element} element */
   send(element) {
     if (this.error) return;
-    element.attrs.xmlns ??= import_chunk_5ZNTCJZH.CLIENT;
-    const text = (0, import_chunk_NBNIUYZZ.serialise)(element);
-    const bytes = (0, import_chunk_NBNIUYZZ.utf8)(text).length;
+    element.attrs.xmlns ??= import_chunk_NN3KIIYZ.CLIENT;
+    const text = (0, import_chunk_LDSE47Y2.serialise)(element);
+    const bytes = (0, import_chunk_LDSE47Y2.utf8)(text).length;
     if (bytes > this.stanzaBytesMax)
-      throw new import_chunk_5ZNTCJZH.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
+      throw new import_chunk_NN3KIIYZ.ChatError("too-large", `The server accepts ${this.stanzaBytesMax} bytes.`);
     if (!this.#hasSentClose) this.#socket.send(text);
     if (!STANZAS.includes(element.name)) return;
     this.#counts.sent++;
@@ -6805,7 +6805,7 @@ var Connection = class {
   probe() {
     if (this.#isProbing || !this.fullAddress) return;
     this.#isProbing = true;
-    this.send((0, import_chunk_NBNIUYZZ.export_xml)("r", { xmlns: import_chunk_5ZNTCJZH.SM }));
+    this.send((0, import_chunk_LDSE47Y2.export_xml)("r", { xmlns: import_chunk_NN3KIIYZ.SM }));
     this.#watch();
   }
   /** Drops the connection unless the server soon sends anything. */
@@ -6815,14 +6815,14 @@ var Connection = class {
     this.isInDoubt = true;
     this.next(() => true, CHECK_MS2 + this.#transmittingMs()).then(
       () => this.isInDoubt = false,
-      () => this.drop((0, import_chunk_5ZNTCJZH.offline)("The server does not answer."))
+      () => this.drop((0, import_chunk_NN3KIIYZ.offline)("The server does not answer."))
     );
   }
   /** Resolves when the server has handled all stanzas so far. Their errors arrive before that. */
   async acknowledged() {
     const { sent } = this.#counts;
-    this.send((0, import_chunk_NBNIUYZZ.export_xml)("r", { xmlns: import_chunk_5ZNTCJZH.SM }));
-    await this.next((element) => element.is("a", import_chunk_5ZNTCJZH.SM) && Number(element.attrs.h) >= sent);
+    this.send((0, import_chunk_LDSE47Y2.export_xml)("r", { xmlns: import_chunk_NN3KIIYZ.SM }));
+    await this.next((element) => element.is("a", import_chunk_NN3KIIYZ.SM) && Number(element.attrs.h) >= sent);
   }
   /**
    * Sends an IQ request, and returns the payload of its result.
@@ -6831,12 +6831,12 @@ var Connection = class {
    * @param {string} id
    * @returns {Promise<Element | undefined>}
    */
-  async request(type, payload, to = this.account, id = (0, import_chunk_NBNIUYZZ.randomId)()) {
-    this.send((0, import_chunk_NBNIUYZZ.export_xml)("iq", { type, to, id }, payload));
+  async request(type, payload, to = this.account, id = (0, import_chunk_LDSE47Y2.randomId)()) {
+    this.send((0, import_chunk_LDSE47Y2.export_xml)("iq", { type, to, id }, payload));
     const answer = await this.next(
       ({ name, attrs }) => name === "iq" && attrs.id === id && (attrs.type === "result" || attrs.type === "error")
     );
-    if (answer.attrs.type === "error") throw (0, import_chunk_5ZNTCJZH.errorOf)(answer.getChild("error"));
+    if (answer.attrs.type === "error") throw (0, import_chunk_NN3KIIYZ.errorOf)(answer.getChild("error"));
     return answer.getChildElements()[0];
   }
   /** @param {(element: Element) => boolean} isWanted @returns {Promise<Element>} */
@@ -6849,7 +6849,7 @@ var Connection = class {
         this.ended.on(reject),
         this.after(
           timeoutMs,
-          () => reject(new import_chunk_5ZNTCJZH.ChatError("timeout", "The request got no answer.", true))
+          () => reject(new import_chunk_NN3KIIYZ.ChatError("timeout", "The request got no answer.", true))
         )
       );
     }).finally(() => stops.forEach((stop) => stop()));
@@ -6877,7 +6877,7 @@ var Connection = class {
   async close() {
     if (this.fullAddress) this.#acknowledge();
     if (this.fullAddress && !this.waits) {
-      this.send((0, import_chunk_NBNIUYZZ.export_xml)("close", { xmlns: import_chunk_5ZNTCJZH.FRAMING }));
+      this.send((0, import_chunk_LDSE47Y2.export_xml)("close", { xmlns: import_chunk_NN3KIIYZ.FRAMING }));
       this.#hasSentClose = true;
       await this.next((element) => element.is("close"), 1e3).catch(() => {
       });
@@ -6885,9 +6885,9 @@ var Connection = class {
     this.drop();
   }
   /** Ends the session as a network failure would. The server then compares the next session's messages with earlier ones. */
-  drop({ code, message } = (0, import_chunk_5ZNTCJZH.offline)()) {
+  drop({ code, message } = (0, import_chunk_NN3KIIYZ.offline)()) {
     if (this.error) return;
-    this.error = new import_chunk_5ZNTCJZH.ChatError(code, message, true);
+    this.error = new import_chunk_NN3KIIYZ.ChatError(code, message, true);
     this.#socket.close();
     this.ended.emit(this.error);
   }
@@ -6895,25 +6895,25 @@ var Connection = class {
   #receive(frame) {
     if (this.error) return;
     const element = parseFrame(frame);
-    if (element.is("error")) return this.drop((0, import_chunk_5ZNTCJZH.errorOf)(element));
+    if (element.is("error")) return this.drop((0, import_chunk_NN3KIIYZ.errorOf)(element));
     if (element.is("close")) return this.drop();
     if (STANZAS.includes(element.getName())) this.#counts.received++;
-    if (element.is("r", import_chunk_5ZNTCJZH.SM)) this.#acknowledge();
-    if (element.is("a", import_chunk_5ZNTCJZH.SM)) {
+    if (element.is("r", import_chunk_NN3KIIYZ.SM)) this.#acknowledge();
+    if (element.is("a", import_chunk_NN3KIIYZ.SM)) {
       this.#isProbing = false;
       if (Number(element.attrs.h) < this.#counts.sent) this.after(1e3, () => this.probe());
       else this.#transmittingUntil = 0;
     }
     this.#watch();
     this.received.emit(element);
-    const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_5ZNTCJZH.MAM);
-    if (!isAnswer) this.#pushedBytes += (0, import_chunk_NBNIUYZZ.utf8)(frame).length;
+    const isAnswer = element.attrs.type === "result" || element.getChild("result", import_chunk_NN3KIIYZ.MAM);
+    if (!isAnswer) this.#pushedBytes += (0, import_chunk_LDSE47Y2.utf8)(frame).length;
     if (this.#pushedBytes < CONGESTION_BYTES) return;
     this.#pushedBytes = 0;
     this.congested.emit();
   }
   #acknowledge() {
-    this.send((0, import_chunk_NBNIUYZZ.export_xml)("a", { xmlns: import_chunk_5ZNTCJZH.SM, h: this.#counts.received }));
+    this.send((0, import_chunk_LDSE47Y2.export_xml)("a", { xmlns: import_chunk_NN3KIIYZ.SM, h: this.#counts.received }));
   }
   #transmittingMs() {
     return Math.max(0, this.#transmittingUntil - performance.now());
@@ -6921,7 +6921,7 @@ var Connection = class {
   #watch() {
     this.#cancelWatchdog();
     const timeoutMs = SILENCE_MS + this.#transmittingMs();
-    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_5ZNTCJZH.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
+    this.#cancelWatchdog = this.#isProbing || !this.fullAddress ? this.after(timeoutMs, () => this.drop((0, import_chunk_NN3KIIYZ.offline)("The server does not answer."))) : this.after(IDLE_MS, () => this.probe());
   }
 };
 function parseFrame(frame) {
@@ -6930,9 +6930,9 @@ function parseFrame(frame) {
       /<!\[CDATA\[(.*?)\]\]>/gs,
       (_, text) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;")
     );
-    return (0, import_chunk_NBNIUYZZ.parse)(plain) ?? (0, import_chunk_NBNIUYZZ.export_xml)("message");
+    return (0, import_chunk_LDSE47Y2.parse)(plain) ?? (0, import_chunk_LDSE47Y2.export_xml)("message");
   } catch {
-    return (0, import_chunk_NBNIUYZZ.export_xml)("message");
+    return (0, import_chunk_LDSE47Y2.export_xml)("message");
   }
 }
 var TOKENS_KEPT = 3;
@@ -6968,27 +6968,27 @@ var Login = class {
   async bind(connection, tab) {
     const offer = (await connection.next((element) => element.is("features"))).getChild(
       "authentication",
-      import_chunk_5ZNTCJZH.SASL
+      import_chunk_NN3KIIYZ.SASL
     );
     if (!offer)
-      throw new import_chunk_5ZNTCJZH.ChatError(
+      throw new import_chunk_NN3KIIYZ.ChatError(
         "unsupported",
         "The server does not offer SASL2. Turn on login.sasl2."
       );
     const tag = `eider-${this.#device.get()?.tag}#tab${tab}`;
     const resumption = connection.isResumable && { resume: true, max: RESUME_SECONDS };
     const enable = [
-      (0, import_chunk_NBNIUYZZ.export_xml)("enable", { xmlns: import_chunk_5ZNTCJZH.CARBONS }),
-      (0, import_chunk_NBNIUYZZ.export_xml)("enable", { xmlns: import_chunk_5ZNTCJZH.SM, ...resumption })
+      (0, import_chunk_LDSE47Y2.export_xml)("enable", { xmlns: import_chunk_NN3KIIYZ.CARBONS }),
+      (0, import_chunk_LDSE47Y2.export_xml)("enable", { xmlns: import_chunk_NN3KIIYZ.SM, ...resumption })
     ];
-    const bind = (0, import_chunk_NBNIUYZZ.export_xml)("bind", { xmlns: import_chunk_5ZNTCJZH.BIND }, (0, import_chunk_NBNIUYZZ.export_xml)("tag", {}, tag), enable);
-    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_5ZNTCJZH.FAST));
+    const bind = (0, import_chunk_LDSE47Y2.export_xml)("bind", { xmlns: import_chunk_NN3KIIYZ.BIND }, (0, import_chunk_LDSE47Y2.export_xml)("tag", {}, tag), enable);
+    const offersTokens = Boolean(offer.getChild("inline")?.getChild("fast", import_chunk_NN3KIIYZ.FAST));
     const features = connection.next((element) => element.is("features"));
     features.catch(() => {
     });
     let success = typeof this.#password === "string" ? void 0 : await this.#withTokens(connection, bind);
     success ??= await this.#withPassword(connection, bind, offersTokens);
-    const token = success.getChild("token", import_chunk_5ZNTCJZH.FAST)?.attrs.token;
+    const token = success.getChild("token", import_chunk_NN3KIIYZ.FAST)?.attrs.token;
     const isKept = (other) => !this.#ended.has(other);
     if (token || !this.#device.get()?.tokens.every(isKept))
       await this.#changeTokens(
@@ -6996,15 +6996,15 @@ var Login = class {
       );
     if (token && typeof this.#password === "string" && this.#unanswered === 0)
       this.#password = void 0;
-    const bound = success.getChild("bound", import_chunk_5ZNTCJZH.BIND);
+    const bound = success.getChild("bound", import_chunk_NN3KIIYZ.BIND);
     if (!bound)
-      throw new import_chunk_5ZNTCJZH.ChatError(
+      throw new import_chunk_NN3KIIYZ.ChatError(
         "resource-constraint",
         "The server cannot start a session now.",
         true
       );
-    if (!bound.getChild("enabled", import_chunk_5ZNTCJZH.SM))
-      throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The server has no stream management.");
+    if (!bound.getChild("enabled", import_chunk_NN3KIIYZ.SM))
+      throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The server has no stream management.");
     connection.stanzaBytesMax = Number((await features).getChild("limits")?.getChildText("max-bytes")) || Infinity;
     connection.fullAddress = success.getChildText("authorization-identifier") ?? connection.account;
   }
@@ -7022,9 +7022,9 @@ var Login = class {
     for (; ; ) {
       const token = (await this.#device.load())?.tokens.find((one) => !this.#ended.has(one));
       if (!token) return void 0;
-      const proofOf = (side) => (0, import_chunk_NBNIUYZZ.binary)((0, import_chunk_DITDNYCI.hmac)(import_chunk_DITDNYCI.sha256, (0, import_chunk_NBNIUYZZ.utf8)(token), (0, import_chunk_NBNIUYZZ.utf8)(side)));
-      const response = `${(0, import_chunk_NBNIUYZZ.binary)((0, import_chunk_NBNIUYZZ.utf8)((0, import_chunk_NBNIUYZZ.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
-      const fast = (0, import_chunk_NBNIUYZZ.export_xml)("fast", { xmlns: import_chunk_5ZNTCJZH.FAST, invalidate });
+      const proofOf = (side) => (0, import_chunk_LDSE47Y2.binary)((0, import_chunk_HCSFINFJ.hmac)(import_chunk_HCSFINFJ.sha256, (0, import_chunk_LDSE47Y2.utf8)(token), (0, import_chunk_LDSE47Y2.utf8)(side)));
+      const response = `${(0, import_chunk_LDSE47Y2.binary)((0, import_chunk_LDSE47Y2.utf8)((0, import_chunk_LDSE47Y2.userOf)(connection.account)))}\0${proofOf("Initiator")}`;
+      const fast = (0, import_chunk_LDSE47Y2.export_xml)("fast", { xmlns: import_chunk_NN3KIIYZ.FAST, invalidate });
       const answer = await this.#authenticate(connection, TOKEN_MECHANISM, response, [
         bind,
         fast
@@ -7032,11 +7032,11 @@ var Login = class {
       if (answer.is("success")) {
         if (atob(answer.getChildText("additional-data") ?? "") === proofOf("Responder"))
           return answer;
-        throw (0, import_chunk_5ZNTCJZH.offline)("The server does not know the device token that it has accepted.");
+        throw (0, import_chunk_NN3KIIYZ.offline)("The server does not know the device token that it has accepted.");
       }
-      const error = (0, import_chunk_5ZNTCJZH.errorOf)(answer);
-      if (answer.getChild("logged-out", import_chunk_5ZNTCJZH.EIDER_LOGIN) && !invalidate)
-        throw new import_chunk_5ZNTCJZH.ChatError(
+      const error = (0, import_chunk_NN3KIIYZ.errorOf)(answer);
+      if (answer.getChild("logged-out", import_chunk_NN3KIIYZ.EIDER_LOGIN) && !invalidate)
+        throw new import_chunk_NN3KIIYZ.ChatError(
           "revoked",
           "This device was logged out, or its account was erased."
         );
@@ -7052,11 +7052,11 @@ var Login = class {
   async #withPassword(connection, bind, offersTokens) {
     const source = this.#password;
     if (source === void 0)
-      throw new import_chunk_5ZNTCJZH.ChatError("credentials-expired", "This device is not logged in.");
+      throw new import_chunk_NN3KIIYZ.ChatError("credentials-expired", "This device is not logged in.");
     const password = typeof source === "string" ? source : await Promise.race([source(), connection.next(() => false)]);
-    const response = (0, import_chunk_NBNIUYZZ.binary)((0, import_chunk_NBNIUYZZ.utf8)(`\0${(0, import_chunk_NBNIUYZZ.userOf)(connection.account)}\0${password}`));
+    const response = (0, import_chunk_LDSE47Y2.binary)((0, import_chunk_LDSE47Y2.utf8)(`\0${(0, import_chunk_LDSE47Y2.userOf)(connection.account)}\0${password}`));
     const wantsToken = offersTokens && typeof source === "string";
-    const request = wantsToken && (0, import_chunk_NBNIUYZZ.export_xml)("request-token", { xmlns: import_chunk_5ZNTCJZH.FAST, mechanism: TOKEN_MECHANISM });
+    const request = wantsToken && (0, import_chunk_LDSE47Y2.export_xml)("request-token", { xmlns: import_chunk_NN3KIIYZ.FAST, mechanism: TOKEN_MECHANISM });
     const earlier = (await this.#device.load())?.tokens ?? [];
     this.#unanswered++;
     const answer = await this.#authenticate(connection, "PLAIN", response, [
@@ -7069,11 +7069,11 @@ var Login = class {
     });
     this.#unanswered--;
     if (answer.is("success")) {
-      if (answer.getChild("token", import_chunk_5ZNTCJZH.FAST))
+      if (answer.getChild("token", import_chunk_NN3KIIYZ.FAST))
         earlier.forEach((token) => this.#ended.add(token));
       return answer;
     }
-    const error = (0, import_chunk_5ZNTCJZH.errorOf)(answer);
+    const error = (0, import_chunk_NN3KIIYZ.errorOf)(answer);
     if (error.code === "credentials-expired" && typeof source !== "string")
       error.isTemporary = true;
     throw error;
@@ -7086,17 +7086,17 @@ var Login = class {
    */
   #authenticate(connection, mechanism, response, requests) {
     const { software = "eider-client", name } = this.#names ?? {};
-    const agent = (0, import_chunk_NBNIUYZZ.export_xml)(
+    const agent = (0, import_chunk_LDSE47Y2.export_xml)(
       "user-agent",
       { id: this.#device.get()?.id },
-      (0, import_chunk_NBNIUYZZ.export_xml)("software", {}, software),
-      (0, import_chunk_NBNIUYZZ.export_xml)("device", {}, name)
+      (0, import_chunk_LDSE47Y2.export_xml)("software", {}, software),
+      (0, import_chunk_LDSE47Y2.export_xml)("device", {}, name)
     );
-    const initial = (0, import_chunk_NBNIUYZZ.export_xml)("initial-response", {}, btoa(response));
+    const initial = (0, import_chunk_LDSE47Y2.export_xml)("initial-response", {}, btoa(response));
     connection.send(
-      (0, import_chunk_NBNIUYZZ.export_xml)("authenticate", { xmlns: import_chunk_5ZNTCJZH.SASL, mechanism }, initial, agent, requests)
+      (0, import_chunk_LDSE47Y2.export_xml)("authenticate", { xmlns: import_chunk_NN3KIIYZ.SASL, mechanism }, initial, agent, requests)
     );
-    return connection.next((element) => element.getNS() === import_chunk_5ZNTCJZH.SASL);
+    return connection.next((element) => element.getNS() === import_chunk_NN3KIIYZ.SASL);
   }
   /** @param {(tokens: string[]) => string[]} change */
   #changeTokens(change) {
@@ -7112,7 +7112,7 @@ var LAST_FLUSH_MS = 15e3;
 var UNDECIDED_MAX = 200;
 var PAUSED = { code: "paused", message: "The app has paused the connection." };
 var Session = class {
-  status = new import_chunk_NBNIUYZZ.Value(
+  status = new import_chunk_LDSE47Y2.Value(
     /** @type {Status} */
     { state: "connecting" }
   );
@@ -7126,18 +7126,18 @@ var Session = class {
   savers = [];
   cache = new RequestCache();
   /** @type {Signal<Connection>} */
-  online = new import_chunk_NBNIUYZZ.Signal();
+  online = new import_chunk_LDSE47Y2.Signal();
   /** Incoming stanzas. They wait for the loaders, so that a change is applied after the state. @type {Signal<Element>} */
-  stanzas = new import_chunk_NBNIUYZZ.Signal();
+  stanzas = new import_chunk_LDSE47Y2.Signal();
   /** The `<show/>` of the user's presence. @type {string | undefined} */
   show;
   /** The features that it announces. The other entry points add theirs before the first connection. */
-  features = import_chunk_EU2TAQKI.OWN_FEATURES;
+  features = import_chunk_IQNVZRS3.OWN_FEATURES;
   /** They answer the requests in a namespace. @type {Map<unknown, (request: Element, connection: Connection) => void>} */
   handlers = /* @__PURE__ */ new Map();
   /** @type {import('./cipher.js').Cipher | undefined} */
   cipher;
-  /** Without a cipher: whether the store has a conversation as encrypted. @type {((address: string) => boolean) | undefined} */
+  /** Without a cipher: whether a conversation is known to be encrypted. @type {((address: string) => boolean) | undefined} */
   lacksCipherFor;
   /** `createChat` sets it at once. @type {import('./people/strangers.js').Strangers} */
   strangers = (
@@ -7171,13 +7171,13 @@ var Session = class {
     this.#login = new Login(options, this.storage);
     this.opened = this.storage.open(options.token);
     this.prepared = this.opened.then(() => this.prepare());
-    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_5ZNTCJZH.reasonOf)(error) }));
+    this.prepared.then(() => this.#run()).catch((error) => this.stop({ state: "closed", error: (0, import_chunk_NN3KIIYZ.reasonOf)(error) }));
     this.storage.device.subscribe(
       (device) => device || this.isStopped || this.stop({ state: "logged-out" })
     );
   }
   assertRunning() {
-    if (this.isStopped) throw new import_chunk_5ZNTCJZH.ChatError("closed", "The client is closed or logged out.");
+    if (this.isStopped) throw new import_chunk_NN3KIIYZ.ChatError("closed", "The client is closed or logged out.");
   }
   /** Whether the server has sent a stanza on behalf of the user's account. @param {Element} stanza */
   isFromAccount(stanza) {
@@ -7186,9 +7186,9 @@ var Session = class {
   /** Waits a limited time for a connection. */
   async connected() {
     const isDecided = () => Boolean(this.connection) || this.isStopped;
-    if (!isDecided()) await (0, import_chunk_NBNIUYZZ.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
+    if (!isDecided()) await (0, import_chunk_LDSE47Y2.until)(isDecided, [this.status], CONNECTION_WAIT_MS);
     this.assertRunning();
-    if (!this.connection) throw (0, import_chunk_5ZNTCJZH.offline)();
+    if (!this.connection) throw (0, import_chunk_NN3KIIYZ.offline)();
     return this.connection;
   }
   /** @param {'get' | 'set'} type @param {Element} payload @param {string} [to] */
@@ -7201,11 +7201,11 @@ var Session = class {
   }
   sendPresence(connection = this.connection) {
     connection?.send(
-      (0, import_chunk_NBNIUYZZ.export_xml)(
+      (0, import_chunk_LDSE47Y2.export_xml)(
         "presence",
         {},
-        (0, import_chunk_EU2TAQKI.capabilities)(this.features),
-        this.show && (0, import_chunk_NBNIUYZZ.export_xml)("show", {}, this.show)
+        (0, import_chunk_IQNVZRS3.capabilities)(this.features),
+        this.show && (0, import_chunk_LDSE47Y2.export_xml)("show", {}, this.show)
       )
     );
   }
@@ -7233,9 +7233,9 @@ var Session = class {
   /** @param {number} timeoutMs */
   async #flush(timeoutMs) {
     const { outbox, marks, flags } = this.storage;
-    await this.prepared.then(() => this.storage.load()).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    await this.prepared.then(() => this.storage.load()).catch(import_chunk_NN3KIIYZ.logUnexpected);
     const isDone = () => !["connecting", "online"].includes(this.status.get().state) || outbox.get().every(({ failure }) => failure) && marks.get().length + flags.get().length === 0;
-    await (0, import_chunk_NBNIUYZZ.until)(isDone, [this.status, outbox, marks, flags], timeoutMs);
+    await (0, import_chunk_LDSE47Y2.until)(isDone, [this.status, outbox, marks, flags], timeoutMs);
   }
   #closeAll() {
     const mayResend = this.storage.outbox.get().some((entry) => entry.attempt);
@@ -7275,7 +7275,7 @@ var Session = class {
     if (this.isLoggingOut && this.#attempt) this.#attempt.waits = false;
     await this.#closeAll();
     await saving;
-    await this.opened.then(() => this.#settleStore()).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    await this.opened.then(() => this.#settleStore()).catch(import_chunk_NN3KIIYZ.logUnexpected);
     this.storage.close();
   }
   async #settleStore() {
@@ -7303,19 +7303,19 @@ var Session = class {
       this.connection = void 0;
       if (this.isStopped) return;
       connection.drop();
-      if (error.code === "revoked" && (0, import_chunk_5ZNTCJZH.isPermanent)(error)) {
+      if (error.code === "revoked" && (0, import_chunk_NN3KIIYZ.isPermanent)(error)) {
         await this.disconnect();
         await this.clear();
       }
-      if ((0, import_chunk_5ZNTCJZH.isPermanent)(error) && !connection.fullAddress)
-        return this.stop({ state: "logged-out", error: (0, import_chunk_5ZNTCJZH.reasonOf)(error) });
+      if ((0, import_chunk_NN3KIIYZ.isPermanent)(error) && !connection.fullAddress)
+        return this.stop({ state: "logged-out", error: (0, import_chunk_NN3KIIYZ.reasonOf)(error) });
       await new Promise((resolve) => {
-        const waitMs = connection.isInDoubt || this.#hasPaused ? 0 : (0, import_chunk_5ZNTCJZH.backoff)(failures);
+        const waitMs = connection.isInDoubt || this.#hasPaused ? 0 : (0, import_chunk_NN3KIIYZ.backoff)(failures);
         const timer = setTimeout(() => this.#pause || resolve(void 0), waitMs);
         this.#endWait = () => resolve(clearTimeout(timer));
         this.status.set({
           state: "offline",
-          error: this.#pause ? PAUSED : (0, import_chunk_5ZNTCJZH.reasonOf)(error)
+          error: this.#pause ? PAUSED : (0, import_chunk_NN3KIIYZ.reasonOf)(error)
         });
       });
       this.#hasPaused = false;
@@ -7325,7 +7325,7 @@ var Session = class {
   async #discover(connection) {
     if (this.#hasDiscovered) return;
     const assumed = this.services;
-    const services = await (0, import_chunk_EU2TAQKI.findServices)(connection);
+    const services = await (0, import_chunk_IQNVZRS3.findServices)(connection);
     this.#hasDiscovered = true;
     this.services = services;
     if (assumed && assumed.rooms !== services.rooms) connection.drop();
@@ -7346,16 +7346,16 @@ var Session = class {
       this.#undecided--;
     }
     const handler = this.handlers.get(request.getChildElements()[0]?.getNS());
-    if (!isKnown) connection.send((0, import_chunk_EU2TAQKI.refusalOf)(request));
+    if (!isKnown) connection.send((0, import_chunk_IQNVZRS3.refusalOf)(request));
     else if (handler) handler(request, connection);
-    else connection.send((0, import_chunk_EU2TAQKI.answerTo)(request, this.account, this.features));
+    else connection.send((0, import_chunk_IQNVZRS3.answerTo)(request, this.account, this.features));
   }
   /** @param {Connection} connection */
   async #start(connection) {
     const held = [];
     connection.received.on((element) => {
       const isRequest = element.is("iq") && ["get", "set"].includes(element.attrs.type ?? "");
-      if (isRequest) this.#answer(element, connection).catch(import_chunk_5ZNTCJZH.logUnexpected);
+      if (isRequest) this.#answer(element, connection).catch(import_chunk_NN3KIIYZ.logUnexpected);
       else if (!element.is("message") && !element.is("presence")) return;
       if (this.connection === connection) this.stanzas.emit(element);
       else held.push(element);
@@ -7365,17 +7365,17 @@ var Session = class {
       await this.#login.bind(connection, this.storage.tab);
       this.services ??= this.storage.device.get()?.services;
       const discovery = this.#discover(connection);
-      if (this.services) discovery.catch(import_chunk_5ZNTCJZH.logUnexpected);
+      if (this.services) discovery.catch(import_chunk_NN3KIIYZ.logUnexpected);
       else await discovery;
-      const ownCarbons = (0, import_chunk_NBNIUYZZ.export_xml)(
+      const ownCarbons = (0, import_chunk_LDSE47Y2.export_xml)(
         "enable",
-        { xmlns: import_chunk_5ZNTCJZH.CARBONS },
-        (0, import_chunk_NBNIUYZZ.export_xml)("own", { xmlns: import_chunk_5ZNTCJZH.EIDER_CARBONS })
+        { xmlns: import_chunk_NN3KIIYZ.CARBONS },
+        (0, import_chunk_LDSE47Y2.export_xml)("own", { xmlns: import_chunk_NN3KIIYZ.EIDER_CARBONS })
       );
       const preparations = [
-        connection.request("set", ownCarbons).catch(import_chunk_5ZNTCJZH.ignoreRefusal),
-        connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("skip-replay", { xmlns: import_chunk_5ZNTCJZH.EIDER_MUCSUB })).catch(import_chunk_5ZNTCJZH.ignoreRefusal),
-        connection.request("set", (0, import_chunk_NBNIUYZZ.export_xml)("skip-fetch", { xmlns: import_chunk_5ZNTCJZH.EIDER_OFFLINE })).catch(import_chunk_5ZNTCJZH.ignoreRefusal),
+        connection.request("set", ownCarbons).catch(import_chunk_NN3KIIYZ.ignoreRefusal),
+        connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("skip-replay", { xmlns: import_chunk_NN3KIIYZ.EIDER_MUCSUB })).catch(import_chunk_NN3KIIYZ.ignoreRefusal),
+        connection.request("set", (0, import_chunk_LDSE47Y2.export_xml)("skip-fetch", { xmlns: import_chunk_NN3KIIYZ.EIDER_OFFLINE })).catch(import_chunk_NN3KIIYZ.ignoreRefusal),
         this.clock.synchronise(connection)
       ];
       this.sendPresence(connection);
@@ -7412,8 +7412,8 @@ function createChat(options) {
   const flags = new PendingFlags(parts, list);
   const summaries = withUnsent(flags.summaries, parts.outbox.entries);
   const search = new Search(parts);
-  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_NBNIUYZZ.normalise)(conversation), onDevice);
-  const hasPush = new import_chunk_NBNIUYZZ.Value(
+  const searchInPages = async (words, { conversation, onDevice } = {}) => search.find(words, conversation && (0, import_chunk_LDSE47Y2.normalise)(conversation), onDevice);
+  const hasPush = new import_chunk_LDSE47Y2.Value(
     /** @type {boolean | undefined} */
     void 0
   );
@@ -7421,23 +7421,23 @@ function createChat(options) {
   waitInRemoteGroups(parts, hasPush);
   let loadCalls;
   session.prepare = async () => {
-    loadCalls = (0, import_chunk_EU2TAQKI.followCalls)(parts, await options.calls);
+    loadCalls = (0, import_chunk_IQNVZRS3.followCalls)(parts, await options.calls);
     const extension = (
       /** @type {import('./cipher.js').Extension | undefined} */
       await options.encryption
     );
     session.cipher = await extension?.attach(parts, {
-      Archive: import_chunk_EU2TAQKI.Archive,
-      ChatError: import_chunk_5ZNTCJZH.ChatError,
-      Job: import_chunk_5ZNTCJZH.Job,
-      expectReturn: import_chunk_5ZNTCJZH.expectReturn,
-      ignoreRefusal: import_chunk_5ZNTCJZH.ignoreRefusal,
-      logUnexpected: import_chunk_5ZNTCJZH.logUnexpected,
-      skipFailure: import_chunk_5ZNTCJZH.skipFailure,
+      Archive: import_chunk_IQNVZRS3.Archive,
+      ChatError: import_chunk_NN3KIIYZ.ChatError,
+      Job: import_chunk_NN3KIIYZ.Job,
+      expectReturn: import_chunk_NN3KIIYZ.expectReturn,
+      ignoreRefusal: import_chunk_NN3KIIYZ.ignoreRefusal,
+      logUnexpected: import_chunk_NN3KIIYZ.logUnexpected,
+      skipFailure: import_chunk_NN3KIIYZ.skipFailure,
       putFile,
       deleteFiles
     });
-    if (!extension) session.lacksCipherFor = await (0, import_chunk_EU2TAQKI.followEncrypted)(session);
+    if (!extension) session.lacksCipherFor = await (0, import_chunk_IQNVZRS3.followEncrypted)(session);
     await session.setFeatures(session.features);
   };
   const conversations = /* @__PURE__ */ new Map();
@@ -7447,13 +7447,13 @@ function createChat(options) {
     conversations: summaries,
     summary: (address) => summaries.get()?.find((one) => one.address === address) ?? list.unlistedGroup(address),
     isListCurrent: list.isCurrent,
-    unread: (0, import_chunk_NBNIUYZZ.derive)(
+    unread: (0, import_chunk_LDSE47Y2.derive)(
       summaries,
       (all) => all?.reduce((sum, { unread, muted }) => sum + (muted ? 0 : unread), 0) ?? 0
     ),
     unsent: parts.outbox.unsent,
     conversation(given) {
-      const address = (0, import_chunk_NBNIUYZZ.normalise)(given);
+      const address = (0, import_chunk_LDSE47Y2.normalise)(given);
       const conversation = conversations.get(address) ?? new Conversation(parts, flags, address);
       conversations.set(address, conversation);
       return conversation;
@@ -7471,15 +7471,15 @@ function createChat(options) {
     pubsub: new Pubsub(session),
     async calls() {
       await session.prepared;
-      if (!loadCalls) throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "This client has no calls.");
+      if (!loadCalls) throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "This client has no calls.");
       return loadCalls();
     },
     async ping() {
-      await session.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("ping", { xmlns: import_chunk_5ZNTCJZH.PING }));
+      await session.request("get", (0, import_chunk_LDSE47Y2.export_xml)("ping", { xmlns: import_chunk_NN3KIIYZ.PING }));
     },
     async request(type, payload, to) {
-      const result = await session.request(type, (0, import_chunk_NBNIUYZZ.fromPlain)(payload), to && (0, import_chunk_NBNIUYZZ.normalise)(to));
-      return result && (0, import_chunk_NBNIUYZZ.toPlain)(result);
+      const result = await session.request(type, (0, import_chunk_LDSE47Y2.fromPlain)(payload), to && (0, import_chunk_LDSE47Y2.normalise)(to));
+      return result && (0, import_chunk_LDSE47Y2.toPlain)(result);
     },
     pause: () => session.pause(),
     reconnect: () => session.reconnect(),
@@ -7496,7 +7496,7 @@ async function logOut({ session, outbox }, push) {
   await session.opened;
   await succeeds(session.prepared);
   const isReachable = ["connecting", "online"].includes(session.status.get().state);
-  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_5ZNTCJZH.ignoreRefusal));
+  const isSilenced = isReachable && await succeeds(push.disable().catch(import_chunk_NN3KIIYZ.ignoreRefusal));
   const unsubscribed = isSilenced || succeeds(unsubscribeBrowser(session.storage.device.get()?.pushEndpoint));
   const isWithdrawn = !session.cipher || isReachable && await succeeds(session.cipher.withdraw());
   await succeeds(outbox.deletions.finish());

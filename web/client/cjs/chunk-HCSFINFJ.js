@@ -16,53 +16,13 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_DITDNYCI_exports = {};
-__export(chunk_DITDNYCI_exports, {
-  asOwner: () => asOwner,
-  eventOf: () => eventOf,
+var chunk_HCSFINFJ_exports = {};
+__export(chunk_HCSFINFJ_exports, {
   hkdf: () => hkdf,
   hmac: () => hmac,
-  itemsOf: () => itemsOf,
-  publishPrivate: () => publishPrivate,
-  publishWith: () => publishWith,
-  pubsub: () => pubsub,
-  readPrivate: () => readPrivate,
   sha256: () => sha256
 });
-module.exports = __toCommonJS(chunk_DITDNYCI_exports);
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
-var pubsub = (...children) => (0, import_chunk_NBNIUYZZ.export_xml)("pubsub", { xmlns: import_chunk_5ZNTCJZH.PUBSUB }, children);
-var asOwner = (action) => (0, import_chunk_NBNIUYZZ.export_xml)("pubsub", { xmlns: `${import_chunk_5ZNTCJZH.PUBSUB}#owner` }, action);
-function eventOf(stanza, node) {
-  const items = stanza.getChild("event", import_chunk_5ZNTCJZH.EVENT)?.getChild("items");
-  return items?.attrs.node === node && stanza.attrs.type !== "error" ? items : void 0;
-}
-async function itemsOf(request) {
-  return (await request.catch(import_chunk_5ZNTCJZH.ignoreRefusal))?.getChild("items")?.getChildren("item") ?? [];
-}
-async function readPrivate(connection, node, id) {
-  const items = await itemsOf(
-    connection.request("get", pubsub((0, import_chunk_NBNIUYZZ.export_xml)("items", { node }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { id }))))
-  );
-  return items.find(({ attrs }) => attrs.id === id);
-}
-async function publishWith(connection, node, item, settings) {
-  const formOf = (type) => (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: `${import_chunk_5ZNTCJZH.PUBSUB}#${type}`, ...settings });
-  const options = (0, import_chunk_NBNIUYZZ.export_xml)("publish-options", {}, formOf("publish-options"));
-  const request = pubsub((0, import_chunk_NBNIUYZZ.export_xml)("publish", { node }, item), options);
-  await connection.request("set", request).catch(async (error) => {
-    if (error.code !== "conflict") throw error;
-    await connection.request("set", asOwner((0, import_chunk_NBNIUYZZ.export_xml)("configure", { node }, formOf("node_config"))));
-    await connection.request("set", request);
-  });
-}
-var publishPrivate = (connection, node, item) => publishWith(connection, node, item, {
-  "pubsub#persist_items": "true",
-  "pubsub#max_items": "max",
-  "pubsub#send_last_published_item": "never",
-  "pubsub#access_model": "whitelist"
-});
+module.exports = __toCommonJS(chunk_HCSFINFJ_exports);
 function isBytes(a) {
   return a instanceof Uint8Array || ArrayBuffer.isView(a) && a.constructor.name === "Uint8Array" && "BYTES_PER_ELEMENT" in a && a.BYTES_PER_ELEMENT === 1;
 }

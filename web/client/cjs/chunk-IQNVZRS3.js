@@ -16,8 +16,8 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_EU2TAQKI_exports = {};
-__export(chunk_EU2TAQKI_exports, {
+var chunk_IQNVZRS3_exports = {};
+__export(chunk_IQNVZRS3_exports, {
   Archive: () => Archive,
   OWN_FEATURES: () => OWN_FEATURES,
   PAGE_ROWS: () => PAGE_ROWS,
@@ -39,65 +39,66 @@ __export(chunk_EU2TAQKI_exports, {
   refusalOf: () => refusalOf,
   stanzaFor: () => stanzaFor
 });
-module.exports = __toCommonJS(chunk_EU2TAQKI_exports);
-var import_chunk_NBNIUYZZ = require("./chunk-NBNIUYZZ.js");
-var import_chunk_5ZNTCJZH = require("./chunk-5ZNTCJZH.js");
+module.exports = __toCommonJS(chunk_IQNVZRS3_exports);
+var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
+var import_chunk_NN3KIIYZ = require("./chunk-NN3KIIYZ.js");
 var FEATURES = [
-  import_chunk_5ZNTCJZH.CAPS,
-  import_chunk_5ZNTCJZH.CHAT_STATES,
-  import_chunk_5ZNTCJZH.CORRECT,
-  import_chunk_5ZNTCJZH.DIRECT_INVITATION,
-  import_chunk_5ZNTCJZH.DISCO_INFO,
-  import_chunk_5ZNTCJZH.MARKERS,
-  import_chunk_5ZNTCJZH.MUC,
-  import_chunk_5ZNTCJZH.PING,
-  import_chunk_5ZNTCJZH.REACTIONS,
-  import_chunk_5ZNTCJZH.RECEIPTS,
-  import_chunk_5ZNTCJZH.REPLY,
-  import_chunk_5ZNTCJZH.RETRACT,
-  `${import_chunk_5ZNTCJZH.BOOKMARKS}+notify`,
-  `${import_chunk_5ZNTCJZH.DISPLAYED}+notify`
+  import_chunk_NN3KIIYZ.CAPS,
+  import_chunk_NN3KIIYZ.CHAT_STATES,
+  import_chunk_NN3KIIYZ.CORRECT,
+  import_chunk_NN3KIIYZ.DIRECT_INVITATION,
+  import_chunk_NN3KIIYZ.DISCO_INFO,
+  import_chunk_NN3KIIYZ.MARKERS,
+  import_chunk_NN3KIIYZ.MUC,
+  import_chunk_NN3KIIYZ.PING,
+  import_chunk_NN3KIIYZ.REACTIONS,
+  import_chunk_NN3KIIYZ.RECEIPTS,
+  import_chunk_NN3KIIYZ.REPLY,
+  import_chunk_NN3KIIYZ.RETRACT,
+  `${import_chunk_NN3KIIYZ.BOOKMARKS}+notify`,
+  `${import_chunk_NN3KIIYZ.DISPLAYED}+notify`,
+  `${import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS}+notify`
 ].sort();
-var FEATURES_HASH = "6St0Tc0r8hZ28cB1e4Z5yc7L2TA=";
+var FEATURES_HASH = "0lyGGrEeEIbkO2hKu+xeFATVZeA=";
 var OWN_FEATURES = { names: FEATURES, hash: FEATURES_HASH };
-var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_NBNIUYZZ.export_xml)("c", { xmlns: import_chunk_5ZNTCJZH.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
+var capabilities = ({ hash } = OWN_FEATURES) => (0, import_chunk_LDSE47Y2.export_xml)("c", { xmlns: import_chunk_NN3KIIYZ.CAPS, hash: "sha-1", node: "urn:eider:client", ver: hash });
 function refusalOf({ attrs: { id, from } }) {
-  const condition = (0, import_chunk_NBNIUYZZ.export_xml)("service-unavailable", { xmlns: import_chunk_5ZNTCJZH.STANZA_ERRORS });
-  return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "error", id, to: from }, (0, import_chunk_NBNIUYZZ.export_xml)("error", { type: "cancel" }, condition));
+  const condition = (0, import_chunk_LDSE47Y2.export_xml)("service-unavailable", { xmlns: import_chunk_NN3KIIYZ.STANZA_ERRORS });
+  return (0, import_chunk_LDSE47Y2.export_xml)("iq", { type: "error", id, to: from }, (0, import_chunk_LDSE47Y2.export_xml)("error", { type: "cancel" }, condition));
 }
 function answerTo(request, account, features = OWN_FEATURES) {
   const { id, from } = request.attrs;
-  const query = request.getChild("query", import_chunk_5ZNTCJZH.DISCO_INFO);
+  const query = request.getChild("query", import_chunk_NN3KIIYZ.DISCO_INFO);
   const namespace = request.getChildElements()[0]?.getNS();
-  const isPush = (from ?? account) === account && (namespace === import_chunk_5ZNTCJZH.ROSTER || namespace === import_chunk_5ZNTCJZH.BLOCKING);
-  if (!query && !isPush && namespace !== import_chunk_5ZNTCJZH.PING) return refusalOf(request);
-  const info = query && (0, import_chunk_NBNIUYZZ.export_xml)(
+  const isPush = (from ?? account) === account && (namespace === import_chunk_NN3KIIYZ.ROSTER || namespace === import_chunk_NN3KIIYZ.BLOCKING);
+  if (!query && !isPush && namespace !== import_chunk_NN3KIIYZ.PING) return refusalOf(request);
+  const info = query && (0, import_chunk_LDSE47Y2.export_xml)(
     "query",
-    { xmlns: import_chunk_5ZNTCJZH.DISCO_INFO, node: query.attrs.node },
-    (0, import_chunk_NBNIUYZZ.export_xml)("identity", { category: "client", type: "web" }),
-    features.names.map((feature) => (0, import_chunk_NBNIUYZZ.export_xml)("feature", { var: feature }))
+    { xmlns: import_chunk_NN3KIIYZ.DISCO_INFO, node: query.attrs.node },
+    (0, import_chunk_LDSE47Y2.export_xml)("identity", { category: "client", type: "web" }),
+    features.names.map((feature) => (0, import_chunk_LDSE47Y2.export_xml)("feature", { var: feature }))
   );
-  return (0, import_chunk_NBNIUYZZ.export_xml)("iq", { type: "result", id, to: from }, info);
+  return (0, import_chunk_LDSE47Y2.export_xml)("iq", { type: "result", id, to: from }, info);
 }
 async function describe(connection, address) {
-  const info = await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_INFO }), address);
+  const info = await connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.DISCO_INFO }), address);
   const identities = info?.getChildren("identity") ?? [];
   return {
     address,
     name: identities[0]?.attrs.name,
     kinds: identities.map(({ attrs }) => `${attrs.category}/${attrs.type}`),
     features: info?.getChildren("feature").map(({ attrs }) => attrs.var) ?? [],
-    membersMayInvite: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
-    hidesHistory: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
-    isChannel: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
-    isForEverybody: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
-    enforcesNicknames: (0, import_chunk_NBNIUYZZ.isTrue)((0, import_chunk_NBNIUYZZ.fieldOf)(info, "x-muc#roomconfig_reservednick") ?? void 0),
-    fileBytesMax: Number((0, import_chunk_NBNIUYZZ.fieldOf)(info, "max-file-size")) || void 0
+    membersMayInvite: (0, import_chunk_LDSE47Y2.isTrue)((0, import_chunk_LDSE47Y2.fieldOf)(info, "muc#roomconfig_allowinvites") ?? void 0),
+    hidesHistory: (0, import_chunk_LDSE47Y2.isTrue)((0, import_chunk_LDSE47Y2.fieldOf)(info, "x-muc#roomconfig_hidehistory") ?? void 0),
+    isChannel: (0, import_chunk_LDSE47Y2.isTrue)((0, import_chunk_LDSE47Y2.fieldOf)(info, "x-muc#roomconfig_onlyadminswrite") ?? void 0),
+    isForEverybody: (0, import_chunk_LDSE47Y2.isTrue)((0, import_chunk_LDSE47Y2.fieldOf)(info, "x-muc#roomconfig_everybody") ?? void 0),
+    enforcesNicknames: (0, import_chunk_LDSE47Y2.isTrue)((0, import_chunk_LDSE47Y2.fieldOf)(info, "x-muc#roomconfig_reservednick") ?? void 0),
+    fileBytesMax: Number((0, import_chunk_LDSE47Y2.fieldOf)(info, "max-file-size")) || void 0
   };
 }
 async function findServices(connection) {
-  const host = (0, import_chunk_NBNIUYZZ.domainOf)(connection.account);
-  const items = await connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.DISCO_ITEMS }), host);
+  const host = (0, import_chunk_LDSE47Y2.domainOf)(connection.account);
+  const items = await connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.DISCO_ITEMS }), host);
   const addresses = items?.getChildren("item").flatMap(({ attrs }) => attrs.jid?.endsWith(`.${host}`) ? attrs.jid : []) ?? [];
   const services = await Promise.all(
     addresses.map(
@@ -126,59 +127,76 @@ function decryptRows(cipher, rows, source = "archive") {
     })
   );
 }
-async function followEncrypted({ storage }) {
+function followMarks(session) {
+  const node = import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS;
+  let marked = /* @__PURE__ */ new Set();
+  session.loaders.push(async (connection) => {
+    const items = await (0, import_chunk_LDSE47Y2.itemsOf)(connection.request("get", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("items", { node }))));
+    marked = new Set(items.map(({ attrs }) => attrs.id));
+  });
+  session.stanzas.on((stanza) => {
+    if (!session.isFromAccount(stanza)) return;
+    for (const change of (0, import_chunk_LDSE47Y2.eventOf)(stanza, node)?.getChildElements() ?? []) {
+      if (change.is("item")) marked.add(change.attrs.id);
+      else marked.delete(change.attrs.id);
+    }
+  });
+  return (address) => marked.has(address);
+}
+async function followEncrypted(session) {
+  const isMarked = followMarks(session);
   const none = (
     /** @type {import('../omemo.js').EncryptedConversation[]} */
     []
   );
-  const stored = await storage.add("omemo/conversations", none).catch(console.error);
-  return (address) => Boolean(stored?.get().some((one) => one.address === address && one.isEncrypted));
+  const stored = await session.storage.add("omemo/conversations", none).catch(console.error);
+  return (address) => isMarked(address) || Boolean(stored?.get().some((one) => one.address === address && one.isEncrypted));
 }
 function assertCipher({ cipher, lacksCipherFor }, entry) {
   const mayBePlain = entry.mayBeUnencrypted || entry.retracts || entry.reactions?.emojis.length === 0;
-  const needsCipher = entry.isEncrypted || (0, import_chunk_NBNIUYZZ.isEncryptedUrl)(entry.url ?? entry.uri) || !mayBePlain && lacksCipherFor?.(entry.to);
+  const needsCipher = entry.isEncrypted || (0, import_chunk_LDSE47Y2.isEncryptedUrl)(entry.url ?? entry.uri) || !mayBePlain && lacksCipherFor?.(entry.to);
   if (needsCipher && !cipher)
-    throw new import_chunk_5ZNTCJZH.ChatError("cannot-encrypt", "This client was started without encryption.");
+    throw new import_chunk_NN3KIIYZ.ChatError("cannot-encrypt", "This client was started without encryption.");
 }
 async function stanzaFor(session, connection, entry, isGroup) {
   assertCipher(session, entry);
-  return await session.cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_NBNIUYZZ.compose)(entry, isGroup);
+  return await session.cipher?.encrypt(connection, entry, isGroup) ?? (0, import_chunk_LDSE47Y2.compose)(entry, isGroup);
 }
 var PAGE_ROWS = 50;
 var PAGE_ROWS_MAX = 250;
 var STEP_PAGES_MAX = 20;
 async function collect(connection, type, to, payload) {
-  const id = (0, import_chunk_NBNIUYZZ.randomId)();
+  const id = (0, import_chunk_LDSE47Y2.randomId)();
   const results = [];
   const stop = connection.received.on((stanza) => {
     const { from = connection.account } = stanza.attrs;
-    if (from === to && stanza.getChild("result", import_chunk_5ZNTCJZH.MAM)?.attrs.queryid === id)
+    if (from === to && stanza.getChild("result", import_chunk_NN3KIIYZ.MAM)?.attrs.queryid === id)
       results.push(stanza);
   });
   const fin = await connection.request(type, payload(id), to, id).finally(stop);
   return { results, fin };
 }
 function readRow(stanza, reader) {
-  const result = stanza.getChild("result", import_chunk_5ZNTCJZH.MAM);
+  const result = stanza.getChild("result", import_chunk_NN3KIIYZ.MAM);
   const forwarded = result?.getChild("forwarded");
   const message = forwarded?.getChild("message");
   const id = result?.attrs.id ?? "";
   return {
     id,
     stanza: message,
-    record: message && (0, import_chunk_NBNIUYZZ.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
+    record: message && (0, import_chunk_LDSE47Y2.readRecord)(message, reader, { id, delay: forwarded?.getChild("delay") })
   };
 }
 function markerOf({ attrs }, group, reader) {
   const { id, nick = "", jid } = attrs;
-  const marker = (0, import_chunk_NBNIUYZZ.export_xml)(
+  const marker = (0, import_chunk_LDSE47Y2.export_xml)(
     "message",
     { type: "groupchat", from: `${group}/${nick}`, id: `read ${id}` },
-    (0, import_chunk_NBNIUYZZ.export_xml)("displayed", { xmlns: import_chunk_5ZNTCJZH.MARKERS, id }),
-    (0, import_chunk_NBNIUYZZ.export_xml)("occupant-id", { xmlns: import_chunk_5ZNTCJZH.OCCUPANT_ID, id: attrs["occupant-id"] }),
-    (0, import_chunk_NBNIUYZZ.export_xml)("x", { xmlns: import_chunk_5ZNTCJZH.MUC_USER }, (0, import_chunk_NBNIUYZZ.export_xml)("item", { jid }))
+    (0, import_chunk_LDSE47Y2.export_xml)("displayed", { xmlns: import_chunk_NN3KIIYZ.MARKERS, id }),
+    (0, import_chunk_LDSE47Y2.export_xml)("occupant-id", { xmlns: import_chunk_NN3KIIYZ.OCCUPANT_ID, id: attrs["occupant-id"] }),
+    (0, import_chunk_LDSE47Y2.export_xml)("x", { xmlns: import_chunk_NN3KIIYZ.MUC_USER }, (0, import_chunk_LDSE47Y2.export_xml)("item", { jid }))
   );
-  return (0, import_chunk_NBNIUYZZ.readRecord)(marker, reader, {});
+  return (0, import_chunk_LDSE47Y2.readRecord)(marker, reader, {});
 }
 var isDeleted = ({ id, record }, marks) => id === marks?.deleted || Number(record?.time) < Number(marks?.["deleted-at"]);
 var isEncrypted = (record) => record.kind === "message" && record.content.unsupported === "encrypted";
@@ -215,31 +233,31 @@ var Archive = class {
   async rawPage({ before, after, since, max = PAGE_ROWS, words, changesOf, asksAboutHidden }) {
     const group = this.#group;
     if (before === void 0) after ??= group?.marks?.deleted;
-    const filter = (0, import_chunk_NBNIUYZZ.form)({
-      FORM_TYPE: import_chunk_5ZNTCJZH.MAM,
+    const filter = (0, import_chunk_LDSE47Y2.form)({
+      FORM_TYPE: import_chunk_NN3KIIYZ.MAM,
       with: group ? void 0 : this.#address,
       start: since === void 0 ? void 0 : new Date(since).toISOString(),
       "{urn:xmpp:fulltext:0}fulltext": words,
       "{urn:eider:mam:0}changes-of": changesOf,
       "{urn:eider:mam:0}only-files": this.#selectsFiles && !changesOf ? "true" : void 0
     });
-    const paging = (0, import_chunk_NBNIUYZZ.export_xml)(
+    const paging = (0, import_chunk_LDSE47Y2.export_xml)(
       "set",
-      { xmlns: import_chunk_5ZNTCJZH.RSM },
-      (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, String(max)),
-      before !== void 0 && (0, import_chunk_NBNIUYZZ.export_xml)("before", {}, before),
-      after && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after)
+      { xmlns: import_chunk_NN3KIIYZ.RSM },
+      (0, import_chunk_LDSE47Y2.export_xml)("max", {}, String(max)),
+      before !== void 0 && (0, import_chunk_LDSE47Y2.export_xml)("before", {}, before),
+      after && (0, import_chunk_LDSE47Y2.export_xml)("after", {}, after)
     );
     const options = [
-      this.#listsReaders && (0, import_chunk_NBNIUYZZ.export_xml)("readers", { xmlns: import_chunk_5ZNTCJZH.EIDER_MAM }),
-      asksAboutHidden && (0, import_chunk_NBNIUYZZ.export_xml)("hidden-encryption", { xmlns: import_chunk_5ZNTCJZH.EIDER_MAM })
+      this.#listsReaders && (0, import_chunk_LDSE47Y2.export_xml)("readers", { xmlns: import_chunk_NN3KIIYZ.EIDER_MAM }),
+      asksAboutHidden && (0, import_chunk_LDSE47Y2.export_xml)("hidden-encryption", { xmlns: import_chunk_NN3KIIYZ.EIDER_MAM })
     ];
     const { results, fin } = await collect(
       this.#connection,
       "set",
       group?.address ?? this.#connection.account,
-      (queryid) => (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MAM, queryid }, filter, paging, ...options)
-    ).catch(import_chunk_5ZNTCJZH.expectReturn);
+      (queryid) => (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.MAM, queryid }, filter, paging, ...options)
+    ).catch(import_chunk_NN3KIIYZ.expectReturn);
     const { account, now } = this.#groups;
     const reader = group ? { account, now, find: (address) => address === group.address ? group : void 0 } : this.#groups;
     const rows = results.map((result) => readRow(result, reader)).map(({ id, record, stanza }) => {
@@ -247,12 +265,12 @@ var Archive = class {
       return { id, stanza, record: belongs ? record : void 0 };
     });
     const deleted = before === void 0 ? 0 : rows.map((row) => isDeleted(row, group?.marks)).lastIndexOf(true) + 1;
-    const isLast = (0, import_chunk_NBNIUYZZ.isTrue)(fin?.attrs.complete);
+    const isLast = (0, import_chunk_LDSE47Y2.isTrue)(fin?.attrs.complete);
     const first = isLast ? void 0 : fin?.getChild("set")?.getChildText("first");
-    const compared = fin?.getChild("whole-words", import_chunk_5ZNTCJZH.EIDER_MAM)?.attrs.beyond;
-    const readers = fin?.getChild("readers", import_chunk_5ZNTCJZH.EIDER_MAM)?.getChildren("reader") ?? [];
+    const compared = fin?.getChild("whole-words", import_chunk_NN3KIIYZ.EIDER_MAM)?.attrs.beyond;
+    const readers = fin?.getChild("readers", import_chunk_NN3KIIYZ.EIDER_MAM)?.getChildren("reader") ?? [];
     const hasDeletedEncrypted = recordsOf(rows.slice(0, deleted)).some(isEncrypted);
-    const reported = fin?.getChild("hidden-encryption", import_chunk_5ZNTCJZH.EIDER_MAM)?.attrs.state;
+    const reported = fin?.getChild("hidden-encryption", import_chunk_NN3KIIYZ.EIDER_MAM)?.attrs.state;
     return {
       rows: rows.slice(deleted),
       hiddenHistory: (
@@ -287,13 +305,13 @@ var Archive = class {
         return { rows, readers, isFound: position >= 0, isComplete: page.isComplete };
       }
       if (rows[0].id === before)
-        throw new import_chunk_5ZNTCJZH.ChatError("unsupported", "The archive does not support paging.");
+        throw new import_chunk_NN3KIIYZ.ChatError("unsupported", "The archive does not support paging.");
     }
   }
   /** Whether new messages of the conversation are archived (XEP-0441). @param {boolean} isContact */
   async isKept(isContact) {
     if (this.#group) return this.#group.hasArchive;
-    const preferences = await this.#connection.request("get", (0, import_chunk_NBNIUYZZ.export_xml)("prefs", { xmlns: import_chunk_5ZNTCJZH.MAM })).catch(import_chunk_5ZNTCJZH.ignoreRefusal);
+    const preferences = await this.#connection.request("get", (0, import_chunk_LDSE47Y2.export_xml)("prefs", { xmlns: import_chunk_NN3KIIYZ.MAM })).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     const isIn = (list) => preferences?.getChild(list)?.getChildren("jid").some((jid) => jid.text() === this.#address);
     const rule = preferences?.attrs.default;
     return !isIn("never") && (isIn("always") || rule === "always" || rule === "roster" && isContact);
@@ -302,20 +320,20 @@ var Archive = class {
 async function privatePeers(connection, reader, group) {
   const peers = /* @__PURE__ */ new Set();
   for (let after = ""; ; ) {
-    const filter = (0, import_chunk_NBNIUYZZ.form)({ FORM_TYPE: import_chunk_5ZNTCJZH.MAM, with: group });
-    const max = (0, import_chunk_NBNIUYZZ.export_xml)("max", {}, String(PAGE_ROWS_MAX));
-    const paging = (0, import_chunk_NBNIUYZZ.export_xml)("set", { xmlns: import_chunk_5ZNTCJZH.RSM }, max, after !== "" && (0, import_chunk_NBNIUYZZ.export_xml)("after", {}, after));
+    const filter = (0, import_chunk_LDSE47Y2.form)({ FORM_TYPE: import_chunk_NN3KIIYZ.MAM, with: group });
+    const max = (0, import_chunk_LDSE47Y2.export_xml)("max", {}, String(PAGE_ROWS_MAX));
+    const paging = (0, import_chunk_LDSE47Y2.export_xml)("set", { xmlns: import_chunk_NN3KIIYZ.RSM }, max, after !== "" && (0, import_chunk_LDSE47Y2.export_xml)("after", {}, after));
     const { results, fin } = await collect(
       connection,
       "set",
       connection.account,
-      (queryid) => (0, import_chunk_NBNIUYZZ.export_xml)("query", { xmlns: import_chunk_5ZNTCJZH.MAM, queryid }, filter, paging)
-    ).catch(import_chunk_5ZNTCJZH.expectReturn);
+      (queryid) => (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.MAM, queryid }, filter, paging)
+    ).catch(import_chunk_NN3KIIYZ.expectReturn);
     const rows = results.map((result) => readRow(result, reader));
     for (const { conversation } of recordsOf(rows))
-      if (conversation !== group && (0, import_chunk_NBNIUYZZ.bare)(conversation) === group) peers.add(conversation);
+      if (conversation !== group && (0, import_chunk_LDSE47Y2.bare)(conversation) === group) peers.add(conversation);
     const last = rows.at(-1)?.id;
-    if (!last || last === after || (0, import_chunk_NBNIUYZZ.isTrue)(fin?.attrs.complete)) return [...peers];
+    if (!last || last === after || (0, import_chunk_LDSE47Y2.isTrue)(fin?.attrs.complete)) return [...peers];
     after = last;
   }
 }
@@ -324,22 +342,22 @@ var RING_MS = 6e4;
 var FEATURES_WITH_CALLS = {
   names: [
     ...OWN_FEATURES.names,
-    import_chunk_5ZNTCJZH.CALLS,
-    import_chunk_5ZNTCJZH.JINGLE,
-    import_chunk_5ZNTCJZH.ICE,
-    import_chunk_5ZNTCJZH.DTLS,
-    import_chunk_5ZNTCJZH.RTP,
-    import_chunk_5ZNTCJZH.RTP_FEEDBACK,
-    import_chunk_5ZNTCJZH.RTP_EXTENSIONS,
+    import_chunk_NN3KIIYZ.CALLS,
+    import_chunk_NN3KIIYZ.JINGLE,
+    import_chunk_NN3KIIYZ.ICE,
+    import_chunk_NN3KIIYZ.DTLS,
+    import_chunk_NN3KIIYZ.RTP,
+    import_chunk_NN3KIIYZ.RTP_FEEDBACK,
+    import_chunk_NN3KIIYZ.RTP_EXTENSIONS,
     "urn:xmpp:jingle:apps:rtp:audio",
     "urn:xmpp:jingle:apps:rtp:video",
     "urn:ietf:rfc:5576",
     "urn:ietf:rfc:5888"
   ].sort(),
-  hash: "6uwwXl3mrOx9aB0YdP/PehHBmqM="
+  hash: "YAkvcCV+23J7tl7NhMKry2F3DGk="
 };
 var isAboutCall = (message) => Boolean(
-  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_5ZNTCJZH.CALLS)
+  message.record && message.stanza?.getChildElements().some((child) => child.getNS() === import_chunk_NN3KIIYZ.CALLS)
 );
 function followCalls(parts, source) {
   if (typeof source !== "function" && !source?.isSupported) return void 0;
@@ -350,7 +368,7 @@ function followCalls(parts, source) {
   let caughtUp = null;
   let hasFailed = false;
   let announced = FEATURES_WITH_CALLS;
-  const announcing = new import_chunk_5ZNTCJZH.Job(session, async () => {
+  const announcing = new import_chunk_NN3KIIYZ.Job(session, async () => {
     const features = hasFailed ? OWN_FEATURES : FEATURES_WITH_CALLS;
     if (features === announced) return;
     await session.setFeatures(features);
@@ -362,7 +380,7 @@ function followCalls(parts, source) {
       /** @type {Extension} */
       typeof source === "function" ? await source() : source
     );
-    extension.attach(parts, { ChatError: import_chunk_5ZNTCJZH.ChatError, readMembers: import_chunk_NBNIUYZZ.readMembers });
+    extension.attach(parts, { ChatError: import_chunk_NN3KIIYZ.ChatError, readMembers: import_chunk_LDSE47Y2.readMembers });
     return extension;
   }
   function load() {
@@ -379,7 +397,7 @@ function followCalls(parts, source) {
     ).finally(() => announcing.schedule());
     return loading;
   }
-  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_NBNIUYZZ.OWN && record.time > session.clock.now() - RING_MS;
+  const mayRing = ({ record }) => record.kind === "message" && record.author !== import_chunk_LDSE47Y2.OWN && record.time > session.clock.now() - RING_MS;
   async function deliver() {
     if (caughtUp !== session.connection || !(loading || hasFailed || held.some(mayRing)))
       return;
@@ -394,7 +412,7 @@ function followCalls(parts, source) {
   session.online.on(async (connection) => {
     announcing.schedule();
     const query = { before: "", since: session.clock.now() - RING_MS, max: PAGE_ROWS_MAX };
-    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_5ZNTCJZH.logUnexpected);
+    const page = await new Archive(connection, groups).rawPage(query).catch(import_chunk_NN3KIIYZ.logUnexpected);
     if (connection.error) return;
     held = [...(page?.rows ?? []).flatMap((row) => isAboutCall(row) ? row : []), ...held];
     caughtUp = connection;
