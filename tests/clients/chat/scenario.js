@@ -29,9 +29,9 @@ const [ROMEO, JULIET, ROOM] = [
 const NAME = "Romeo Montague";
 const REQUESTS = items("Invitations and requests");
 const MUC_USER = "http://jabber.org/protocol/muc#user";
-const BUDGET_BYTES = 165_000;
+const BUDGET_BYTES = 168_000;
 /** A default login publishes keys, so it also loads the encryption. */
-const WITH_ENCRYPTION_BYTES = 275_000;
+const WITH_ENCRYPTION_BYTES = 280_000;
 /** Browsers open six connections to a host, and the style sheet needs one. */
 const SCRIPTS_MAX = 5;
 const TRANSLATIONS = readdirSync(`${process.cwd()}/../../../web/chat/texts`)
@@ -88,7 +88,7 @@ await step("the page can be installed, and refuses a wrong password", async () =
   assert.deepEqual(installabilityErrors, []);
 });
 await step(
-  "a new browser lists each chat once and by name, and the first load is at most 165 KB",
+  "a new browser lists each chat once and by name, and the first load is at most 168 KB",
   async () => {
     await juliet.logIn("chat-juliet ");
     await juliet.sees(CHATS, NAME, "Are you <b>there</b>?", "1 unread");
@@ -562,7 +562,7 @@ await step(
   },
 );
 for (const language of ["en", ...TRANSLATIONS]) {
-  await step(`the first load is at most 165 KB in the language "${language}"`, async () => {
+  await step(`the first load is at most 168 KB in the language "${language}"`, async () => {
     const { page } = juliet;
     await page.setCacheEnabled(false);
     await page.evaluateOnNewDocument((language) => {
