@@ -31,7 +31,7 @@ const REQUESTS = items("Invitations and requests");
 const MUC_USER = "http://jabber.org/protocol/muc#user";
 const BUDGET_BYTES = 168_000;
 /** A default login publishes keys, so it also loads the encryption. */
-const WITH_ENCRYPTION_BYTES = 280_000;
+const WITH_ENCRYPTION_BYTES = 275_000;
 /** Browsers open six connections to a host, and the style sheet needs one. */
 const SCRIPTS_MAX = 5;
 const TRANSLATIONS = readdirSync(`${process.cwd()}/../../../web/chat/texts`)
