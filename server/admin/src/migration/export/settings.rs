@@ -11,7 +11,7 @@ use eider_net::stream::PausedPasswords;
 use eider_storage::{
     AccountId, AccountSource, CREDIT_ENTRIES_MAX, ContactPolicy, Credit, DevicePassword, Error,
     OwnQuotas, Profile, QuotaKind, RoomAffiliation, RoomFound, RoomSettings, StatusUpdate, Storage,
-    Timestamp, Trust,
+    Timestamp, Trust, chosen_name_key,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
@@ -28,6 +28,8 @@ use crate::operations::quotas::is_valid_reference;
 const TRUST: &str = "trust";
 pub const CONTACT_POLICY: &str = "contact-policy";
 const SOURCE: &str = "source";
+const SELF_NAMED: &str = "self-named";
+const SOURCE_PASSWORD_TIME: &str = "source-password-time";
 const DEVICE_PASSWORDS: &str = "device-passwords";
 const LOGOUTS: &str = "logouts";
 const TOKENS_REVOKED: &str = "tokens-revoked";
@@ -43,8 +45,11 @@ pub const OF_ACCOUNT: &[&str] = &[
     // It precedes the profile, whose import makes the server apply the account's groups.
     GROUP_ROOMS,
     TRUST,
+    SELF_NAMED,
     CONTACT_POLICY,
     SOURCE,
+    // It precedes the device passwords, which a later change of the password in the source must end.
+    SOURCE_PASSWORD_TIME,
     DEVICE_PASSWORDS,
     LOGOUTS,
     TOKENS_REVOKED,
@@ -57,7 +62,10 @@ pub const OF_ROOM: &[&str] = &[HATS, DATA, RETIRED_NICKS];
 
 /// Whether a setting lists revocations. An import adds them to those that were made on Eider, and never removes any.
 pub fn is_revocation(name: &str) -> bool {
-    matches!(name, LOGOUTS | TOKENS_REVOKED | RETIRED_NICKS)
+    matches!(
+        name,
+        SOURCE_PASSWORD_TIME | LOGOUTS | TOKENS_REVOKED | RETIRED_NICKS
+    )
 }
 
 const INVALID: Error = Error::Impossible("the setting's value is invalid");
@@ -123,6 +131,16 @@ pub async fn get(
         let (_, config, _) = room(storage, owner).await?;
         return Ok(encode(config.retired_nicks));
     }
+    get_of_account(storage, owner, id, name).await
+}
+
+async fn get_of_account(
+    storage: &dyn Storage,
+    owner: &str,
+    id: AccountId,
+    name: &str,
+) -> Result<Option<String>, Error> {
+    let (localpart, host) = owner.split_once('@').unwrap_or_default();
     if name == PROFILE {
         // Photos come only from sources, which supply them again.
         return Ok(encode(Profile {
@@ -132,6 +150,10 @@ pub async fn get(
     }
     if name == SEARCH_LISTED {
         return Ok(encode(storage.search_is_listed(id).await? == Some(true)));
+    }
+    if name == SELF_NAMED {
+        let chosen = storage.meta_get(&chosen_name_key(host, id)).await?;
+        return Ok(encode(chosen.is_some()));
     }
     if name == GROUP_ROOMS {
         return export_grants(storage, id).await;
@@ -143,7 +165,6 @@ pub async fn get(
         return Ok(encode(storage.quota_credit(id).await?));
     }
     if name == TOKENS_REVOKED {
-        let (localpart, host) = owner.split_once('@').unwrap_or_default();
         let account = Account {
             localpart: localpart.to_owned(),
             host: host.to_owned(),
@@ -157,9 +178,9 @@ pub async fn get(
         TRUST => encode(record.status.trust),
         CONTACT_POLICY => encode(record.status.contact_policy),
         SOURCE => encode((record.status.source, record.status.subject)),
+        SOURCE_PASSWORD_TIME => encode(record.status.source_password_at),
         DEVICE_PASSWORDS => {
             // An import would resume the paused ones.
-            let (_, host) = owner.split_once('@').unwrap_or_default();
             let paused = PausedPasswords::of(storage, host, id).get().await?;
             let mut passwords = record.device_passwords;
             passwords.retain(|one| !paused.contains(&one.id));
@@ -193,6 +214,12 @@ pub async fn put(
                 .chain([StatusUpdate::Source(source)])
                 .collect()
         }
+        SELF_NAMED => return put_self_named(storage, owner, id, decode(text)?).await,
+        // An earlier time stays, so that the next answer of the source ends the logins that this server has granted since.
+        SOURCE_PASSWORD_TIME => {
+            let at = decode::<Option<Timestamp>>(text)?.ok_or(INVALID)?;
+            return storage.account_first_password_time(id, at).await;
+        }
         DEVICE_PASSWORDS => return put_device_passwords(storage, id, decode(text)?).await,
         LOGOUTS => {
             let login = storage.account_by_id(id).await?;
@@ -224,6 +251,20 @@ pub async fn put(
         storage.account_update(id, update, &[]).await?;
     }
     Ok(())
+}
+
+async fn put_self_named(
+    storage: &dyn Storage,
+    owner: &BareJid,
+    id: AccountId,
+    is_self_named: bool,
+) -> Result<(), Error> {
+    let key = chosen_name_key(owner.domain(), id);
+    if is_self_named {
+        storage.meta_set(&key, &[1]).await
+    } else {
+        storage.meta_remove(&key).await.map(drop)
+    }
 }
 
 async fn put_quotas(storage: &dyn Storage, id: AccountId, own: OwnQuotas) -> Result<(), Error> {
