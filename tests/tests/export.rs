@@ -335,6 +335,25 @@ async fn contacts_of_an_imported_group_end_with_it_and_stay_without_it() -> Resu
     Ok(())
 }
 
+fn database(server: &Server) -> Result<rusqlite::Connection> {
+    let file = server.directory.join("data/eider.sqlite");
+    Ok(rusqlite::Connection::open(file)?)
+}
+
+/// Dora's name is left as after a restore that has lost her account. Emma has chosen her name, and has a source's password time.
+async fn add_dora_and_emma(server: &Server) -> Result<()> {
+    server
+        .add_accounts(&["dora", "emma"].map(str::to_owned), PASSWORD)
+        .await?;
+    run(server, &["user", "remove", "dora@localhost"]).await?;
+    database(server)?.execute_batch(
+        "DELETE FROM meta WHERE key LIKE 'name/localhost/held/%';
+         INSERT INTO meta (key, value) SELECT 'name/localhost/chosen/' || id, x'01' FROM account WHERE localpart = 'emma';
+         UPDATE account SET source_password_at = 7 WHERE localpart = 'emma'",
+    )?;
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
@@ -343,6 +362,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     let old = Server::start(Kind::Eider, "")?;
     old.add_accounts(&["anna", "bert"].map(str::to_owned), PASSWORD)
         .await?;
+    add_dora_and_emma(&old).await?;
     let (_phone, outcome) = one_round_trip(&old, "PLAIN", &plain, "").await?;
     assert_eq!(outcome.name, "success");
     let clients = old.json_rows(&["client", "list", "anna@localhost"])?;
@@ -356,6 +376,8 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     eider(&old, &format!("room destroy {room}")).await?;
     let export = old.directory.join("export").display().to_string();
     eider(&old, &format!("export {export}")).await?;
+    let host = std::fs::read_to_string(format!("{export}/localhost.xml"))?;
+    assert_eq!(host.matches("kind='held'").count(), 2, "{host}");
 
     // A removal gives the new server a salt of its own.
     let new = Server::start(Kind::Eider, "")?;
@@ -377,7 +399,12 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     ] {
         assert_eq!(new.json_rows(&command)?[0]["talks_to"], policy);
     }
+    let self_named = "SELECT group_concat(localpart || ' ' || source_password_at) FROM account
+                      JOIN meta ON key = 'name/localhost/chosen/' || id";
+    let found: String = database(&new)?.query_row(self_named, [], |row| row.get(0))?;
+    assert_eq!(found, "emma 7");
     // Releasing a name fails unless it is held.
+    eider(&new, "user release dora@localhost").await?;
     eider(&new, "user release bert@localhost").await?;
     refused(&new, "user release bert@localhost", "not held back").await
 }

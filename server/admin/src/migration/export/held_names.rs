@@ -10,8 +10,23 @@ use eider_xmpp::{datetime, ns};
 use super::output::Output;
 use super::{Error, Export, PAGE_ROWS};
 
+/// Writes marks, after the salts without which they are useless. It empties `salts`, so that each is written once.
+fn write_marks(out: &mut Output, salts: &mut Vec<Vec<u8>>, marks: &[HashedMark]) {
+    for salt in std::mem::take(salts) {
+        let element = Element::new("name-salt", ns::EIDER_EXPORT)
+            .with_attr("value", BASE64_STANDARD.encode(salt));
+        out.element(&element, ns::PIE);
+    }
+    for mark in marks {
+        let element = Element::new("name-mark", ns::EIDER_EXPORT)
+            .with_attr("kind", mark.kind.as_str())
+            .with_attr("hash", mark.hash.as_str())
+            .with_attr("stamp", datetime::format(mark.at.0));
+        out.element(&element, ns::PIE);
+    }
+}
+
 impl Export {
-    /// Writes a host's marks, after the salts without which they are useless.
     pub(super) async fn name_marks(&self, out: &mut Output, host: &str) -> Result<(), Error> {
         let mut salts = HashedMark::salts(&*self.storage, host).await?;
         for kind in HashedMark::KINDS {
@@ -20,20 +35,15 @@ impl Export {
                 let page = HashedMark::page(&*self.storage, host, kind, &after, PAGE_ROWS).await?;
                 let Some(last) = page.last() else { break };
                 after.clone_from(&last.hash);
-                for salt in std::mem::take(&mut salts) {
-                    let element = Element::new("name-salt", ns::EIDER_EXPORT)
-                        .with_attr("value", BASE64_STANDARD.encode(salt));
-                    out.element(&element, ns::PIE);
-                }
-                for mark in page {
-                    let element = Element::new("name-mark", ns::EIDER_EXPORT)
-                        .with_attr("kind", mark.kind)
-                        .with_attr("hash", mark.hash)
-                        .with_attr("stamp", datetime::format(mark.at.0));
-                    out.element(&element, ns::PIE);
-                }
+                write_marks(out, &mut salts, &page);
                 out.drain().await?;
             }
+        }
+
+        let lost = HashedMark::of_lost_accounts(&*self.storage, &self.config, host).await?;
+        for page in lost.chunks(PAGE_ROWS as usize) {
+            write_marks(out, &mut salts, page);
+            out.drain().await?;
         }
         Ok(())
     }

@@ -1,15 +1,21 @@
 //! Exports and imports the marks of names, of which only salted hashes are known.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use eider_storage::{Error, Storage, Timestamp};
+use eider_config::Config;
+use eider_storage::{Error, NAME_SALT_KEY, Storage, Timestamp};
 
-use super::names::{SALT_BYTES, account_key, imported_salts_key, salts, time_of};
+use super::names::{
+    SALT_BYTES, account_key, imported_salts_key, salted_hash, salts, taken_prefix, time_of,
+};
+use super::{Account, Mark};
 
 /// Each salt adds a key to every lookup of a mark.
 const IMPORTED_SALTS_MAX: usize = 16;
+const PAGE_ROWS: u32 = 500;
+const HELD: &str = "held";
 
-/// A [`Mark`](super::Mark) as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
+/// A [`Mark`] as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
 #[derive(Debug)]
 pub struct HashedMark {
     /// One of [`HashedMark::KINDS`].
@@ -20,7 +26,7 @@ pub struct HashedMark {
 
 impl HashedMark {
     /// The marks that refuse something after their account is gone, as their keys name them.
-    pub const KINDS: [&str; 4] = ["banned", "certificates", "held", "tokens"];
+    pub const KINDS: [&str; 4] = ["banned", "certificates", HELD, "tokens"];
 
     /// The salts of a host's marks.
     ///
@@ -51,6 +57,47 @@ impl HashedMark {
             at: time_of(value).unwrap_or_default(),
         };
         Ok(rows.into_iter().map(mark).collect())
+    }
+
+    /// A [`Mark::Held`] for each name that only a [`Mark::Taken`] holds, because a restore has lost its account.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn of_lost_accounts(
+        storage: &dyn Storage,
+        config: &Config,
+        host: &str,
+    ) -> Result<Vec<HashedMark>, Error> {
+        let Some(salt) = storage.meta_get(NAME_SALT_KEY).await? else {
+            return Ok(Vec::new());
+        };
+        let mut lost = taken_and_not_held(storage, &salt, host).await?;
+
+        // The configuration protects these names. If one were held too, its source would create the account disabled.
+        for jid in Account::privileged_addresses(config) {
+            lost.remove(&salted_hash(&salt, jid));
+        }
+        let mut after: Option<String> = None;
+        while !lost.is_empty() {
+            let page = storage
+                .account_list(host, after.as_deref(), None, PAGE_ROWS)
+                .await?;
+            let Some(last) = page.last() else { break };
+            after = Some(last.localpart.clone());
+            for account in &page {
+                lost.remove(&salted_hash(
+                    &salt,
+                    &format!("{}@{host}", account.localpart),
+                ));
+            }
+        }
+
+        let mark = |(hash, at)| HashedMark {
+            kind: HELD.to_owned(),
+            hash,
+            at,
+        };
+        Ok(lost.into_iter().map(mark).collect())
     }
 
     /// Makes a host recognise the marks that another server has hashed with this salt.
@@ -92,5 +139,39 @@ impl HashedMark {
             storage.meta_set(&key, &self.at.0.to_be_bytes()).await?;
         }
         Ok(())
+    }
+}
+
+/// The hashes and times of a host's names for which [`Account::was_taken`] is true, except those that have a [`Mark::Held`].
+async fn taken_and_not_held(
+    storage: &dyn Storage,
+    salt: &[u8],
+    host: &str,
+) -> Result<BTreeMap<String, Timestamp>, Error> {
+    let erased_at = Mark::HostErased(host).get(storage).await?;
+    let prefix = taken_prefix(salt, host);
+    let (mut after, end) = (format!("{prefix}/"), format!("{prefix}0"));
+    let hash_of = |key: &str| key.rsplit('/').next().unwrap_or_default().to_owned();
+    let mut taken = BTreeMap::new();
+    loop {
+        let page = storage.meta_between(&after, &end, PAGE_ROWS).await?;
+        let Some((last, _)) = page.last() else {
+            return Ok(taken);
+        };
+        after.clone_from(last);
+
+        let mut held_keys = Vec::new();
+        for (key, value) in page {
+            let hash = hash_of(&key);
+            held_keys.push(account_key(host, HELD, &hash));
+            if let Some(at) = time_of(value)
+                && Some(at) > erased_at
+            {
+                taken.insert(hash, at);
+            }
+        }
+        for (key, _) in storage.meta_values(&held_keys).await? {
+            taken.remove(&hash_of(&key));
+        }
     }
 }

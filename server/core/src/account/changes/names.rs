@@ -102,7 +102,12 @@ pub(super) fn account_key(host: &str, kind: &str, hash: &str) -> String {
     format!("name/{host}/{kind}/{hash}")
 }
 
-fn salted_hash(salt: &[u8], name: &str) -> String {
+/// The start of the keys of a host's [`Mark::Taken`]. Their revocations outlast an erasure of the host, so it has only a hash.
+pub(super) fn taken_prefix(salt: &[u8], host: &str) -> String {
+    format!("name_taken/{}", salted_hash(salt, host))
+}
+
+pub(super) fn salted_hash(salt: &[u8], name: &str) -> String {
     let digest = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, salt), name.as_bytes());
     hex(&digest.as_ref()[..16])
 }
@@ -148,9 +153,9 @@ impl<'a> Mark<'a> {
             Mark::DeclaredRoom { host, room } => {
                 return account_key(host, "room", &salted_hash(salt, room));
             }
-            // The key's revocation outlasts an erasure of the host, so it must not name that.
             Mark::Taken(account) => {
-                return format!("name_taken/{}", salted_hash(salt, &account.jid()));
+                let prefix = taken_prefix(salt, &account.host);
+                return format!("{prefix}/{}", salted_hash(salt, &account.jid()));
             }
             Mark::HostErased(host) => return format!("host_erased/{}", salted_hash(salt, host)),
         };
