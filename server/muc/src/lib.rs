@@ -66,6 +66,7 @@ mod push;
 mod queueing;
 mod rate_limit;
 mod read_position;
+mod recent_ids;
 mod rejoin;
 mod reports;
 mod requests;

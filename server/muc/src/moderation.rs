@@ -184,20 +184,27 @@ impl Room {
         }
     }
 
-    /// The outcome for a message that is no longer stored. The room cannot check its author, and so cannot retract it in its own
-    /// name. Passing on the retraction of an anonymous message would reveal that author.
+    /// The outcome for a message that is not stored. The room cannot check its author, and so cannot retract it in its own name.
+    /// Passing on the retraction of a message from before a change of `whois` would tie a pseudonym to the author's address, so
+    /// the message must be known to be later. `position` is known if the request names a stanza-id.
     fn without_message(
         &self,
         retraction: &Retraction,
-        position: Position,
-    ) -> Result<Lookup, StanzaError> {
-        let was_anonymous =
-            self.config.anonymity_changes > 0 && position.0 <= self.config.anonymous_up_to;
-        if was_anonymous && !retraction.is_moderated {
-            let text = "the room no longer stores this anonymous message, so a retraction would reveal its author";
-            return Err(refuse(StanzaCondition::ItemNotFound, text));
+        position: Option<Position>,
+    ) -> Result<Redaction, StanzaError> {
+        if retraction.is_moderated || self.config.anonymity_changes == 0 {
+            return Ok(Redaction::default());
         }
-        Ok(Lookup::Found(Redaction::default()))
+
+        // The position of the last change is stored only if that change ended the anonymity.
+        let is_later = self.config.shows_jids
+            && position.is_some_and(|position| position.0 > self.config.anonymous_up_to);
+        let own = self.occupant_id(&retraction.input.from.bare);
+        if is_later || self.recent_ids.contains(&own, &retraction.id) {
+            return Ok(Redaction::default());
+        }
+        let text = "the room does not store this message, and a retraction could reveal an anonymous author";
+        Err(refuse(StanzaCondition::ItemNotFound, text))
     }
 
     /// Replaces the retracted messages in the history too.
@@ -413,7 +420,9 @@ impl Task {
         // The history may still contain a message that was deleted from the archive.
         let message = stored.or_else(|| room.history.find(&room.jid, &retraction.id).cloned());
         let Some(message) = message else {
-            return room.without_message(retraction, position);
+            return room
+                .without_message(retraction, Some(position))
+                .map(Lookup::Found);
         };
         let account = &retraction.input.from.bare;
         let own = room.occupant_id(account);
@@ -453,8 +462,8 @@ impl Task {
         }))
     }
 
-    /// Converse names the message's own id. The retraction is broadcast even if the archive has no such message, because clients
-    /// may still have it.
+    /// Converse names the message's own id. The retraction can be broadcast even if the archive has no such message, because
+    /// clients may still have it.
     async fn redaction_by_sender_id(
         &self,
         room: &Room,
@@ -469,7 +478,7 @@ impl Task {
         let found = versions::by_sender_id(recent, &retraction.id).await;
         let found = found.map_err(|error| storage_error(&error))??;
         let Some(named) = found.first().map(|one| (one.position, one.stanza.clone())) else {
-            return Ok(Redaction::default());
+            return room.without_message(retraction, None);
         };
         Ok(room.requested_redaction(retraction, &named, &unretracted(found)))
     }

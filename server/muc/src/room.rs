@@ -45,6 +45,7 @@ use crate::own_names::NamedSender;
 use crate::push::Wakeable;
 use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
+use crate::recent_ids::RecentIds;
 use crate::stored_steps::StoredSteps;
 use crate::subscriptions::followers::Publication;
 use crate::withheld::Withheld;
@@ -328,6 +329,8 @@ pub struct Room {
     /// The IQs that were forwarded to occupants and are not answered yet.
     pub(crate) forwarded: ForwardedRequests,
     pub(crate) recent_private: RecentPrivate,
+    /// Empty unless the occupant ids have ever changed.
+    pub(crate) recent_ids: RecentIds,
     pub(crate) muted_nicks: MutedNicks,
     pub(crate) shown_nicks: ShownNicks,
     /// The position up to which the user who is joining has deleted her conversation with the room.
@@ -378,6 +381,7 @@ impl Room {
             is_destroyed: false,
             forwarded: ForwardedRequests::default(),
             recent_private: RecentPrivate::default(),
+            recent_ids: RecentIds::default(),
             muted_nicks: MutedNicks::default(),
             shown_nicks: ShownNicks::default(),
             deleted_by_joiner: None,
@@ -474,6 +478,9 @@ impl Room {
             Some(position) => self.with_stanza_id(stanza, position),
             None => stanza.clone(),
         };
+        if self.config.anonymity_changes > 0 {
+            self.recent_ids.add(&stanza, &self.jid);
+        }
         // Whether the message is of a kind that is archived. It still has no position if the host disables archives.
         let to_archive = hints::is_kept(&stanza);
         if to_archive {
