@@ -310,8 +310,8 @@ impl Operation for RoomSet {
                 affiliations: self.affiliations.clone(),
                 ..RoomChange::default()
             };
-            let archives = host_of(&context.config, &room).archives();
-            changed(&room, record.settings, rows, change, archives).await?;
+            let accounts = context.accounts();
+            excerpt::plan(&context.config, &accounts, &room, record, rows, &change).await?;
             Ok(())
         })
     }

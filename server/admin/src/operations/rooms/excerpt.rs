@@ -28,6 +28,28 @@ pub(super) fn named_in(change: &RoomChange) -> Vec<String> {
     jids
 }
 
+/// Checks a change of a stored room and computes its result, without storing it. `known` are the room's rows.
+pub(super) async fn plan(
+    config: &Config,
+    accounts: &AccountChanges,
+    room: &BareJid,
+    record: RoomRecord,
+    known: Vec<RoomAffiliation>,
+    change: &RoomChange,
+) -> Result<ChangedRoom, Failure> {
+    let archives = host_of(config, room).archives();
+    let before = record.settings;
+    let (settings, rows) = changed(room, before.clone(), known, change.clone(), archives).await?;
+    eider_muc::check_opening(&before, &settings, &accounts.sessions.peers)
+        .map_err(|text| Failure::new(FailureKind::Failed, text))?;
+    Ok(ChangedRoom {
+        id: record.id,
+        settings,
+        rows,
+        complete: eider_muc::with_private_past,
+    })
+}
+
 impl Excerpt {
     pub(super) async fn read(
         storage: &dyn Storage,
@@ -49,28 +71,13 @@ impl Excerpt {
         room: &BareJid,
         change: RoomChange,
     ) -> Result<(), Failure> {
-        let archives = host_of(config, room).archives();
-        let plan = |record: RoomRecord, known| {
-            let (id, before) = (record.id, record.settings);
-            let changing = changed(room, before.clone(), known, change.clone(), archives);
-            async move {
-                let (settings, rows) = changing.await?;
-                eider_muc::check_opening(&before, &settings, &accounts.sessions.peers)
-                    .map_err(|text| Failure::new(FailureKind::Failed, text))?;
-                Ok::<_, Failure>(ChangedRoom {
-                    id,
-                    settings,
-                    rows,
-                    complete: eider_muc::with_private_past,
-                })
-            }
-        };
         let plan_with_all = || async {
             let (record, all) = find(storage, room).await?;
-            plan(record, all).await
+            plan(config, accounts, room, record, all, &change).await
         };
 
-        let expected = match plan(self.record, self.rows).await {
+        let predicted = plan(config, accounts, room, self.record, self.rows, &change).await;
+        let expected = match predicted {
             Ok(expected) => expected,
             // For example, the excerpt lacks the other owners of a room.
             Err(_) => plan_with_all().await?,
