@@ -132,7 +132,7 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
     let rotation = Rotation::start(&setup, &members, &joined).await?;
     let recovery = auto_recovery::start_heartbeat(&setup, members.clone(), &joined);
     let (member, streams, bound) = build_member(setup, &joined, &members, rotation).await?;
-    start_watching(&member, &members, &joined, &streams);
+    let level = start_watching(&member, &members, &joined, &streams);
     let (store, callbacks) = (joined.store.clone(), member.clone());
     let started = async move {
         let election = KeeperElection::start(store, members, joined.run, callbacks.clone());
@@ -152,6 +152,7 @@ pub(crate) async fn run(setup: Setup, instance: &Instance) -> Result<(), Error> 
     // Reload the hosts, because the other members could not notify this member of changes while it was starting.
     eider_admin::hosts::refresh(&*member.storage, &setup.reloader).await;
     server::restored_erasures::wait(setup, &*member.storage).await;
+    level.wait_if_new(joined.is_new).await;
     let serving = member.clone();
     let serve = move |authenticated| serving.clone().serve(authenticated);
     let open = watch::Sender::new(true);
@@ -203,12 +204,13 @@ fn start_watching(
     members: &Arc<Members>,
     joined: &eider_cluster::Joined,
     streams: &StreamParts,
-) {
+) -> record::LevelKnown {
     member.serve_commands();
-    record::keep_updated(member, members, streams);
+    let level = record::keep_updated(member, members, streams);
     join_secret::start_task(member, streams);
     auto_recovery::watch_obstacles(member, members.clone());
     unsupported::start_fencing(joined, members.clone(), streams.stop.clone());
+    level
 }
 
 /// Builds the parts of a member, before it has any slots or knows the keeper.

@@ -39,6 +39,10 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 /// A member without a link for this long is reported as unreachable. The lease of a failed member expires earlier.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(10);
 const LINK_POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a new member delays its start for members that have not published their feature level.
+const LEVEL_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often the levels are read during that delay.
+const LEVEL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pause after a failed write to the Raft store.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The timeout for a write to the Raft store.
@@ -67,8 +71,26 @@ struct OwnRecord {
     takes_slots_from: Instant,
 }
 
+/// Whether the cluster's feature level is known, rather than assumed to be the oldest.
+pub(super) struct LevelKnown(watch::Receiver<bool>);
+
+impl LevelKnown {
+    /// Keeps the members of a new cluster, which start together, from refusing requests as if an upgrade were under way. A member
+    /// that restarts has the saved level, and must not wait for one that is down.
+    pub(super) async fn wait_if_new(mut self, is_new: bool) {
+        if is_new {
+            let known = self.0.wait_for(|is_known| *is_known).map(drop);
+            let _ = tokio::time::timeout(LEVEL_TIMEOUT, known).await;
+        }
+    }
+}
+
 /// Starts a task that keeps this member's record up to date until the server stops.
-pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &StreamParts) {
+pub(super) fn keep_updated(
+    member: &Member,
+    members: &Arc<Members>,
+    streams: &StreamParts,
+) -> LevelKnown {
     let (calls, store) = (member.setup.calls.clone(), member.store.clone());
     // Two other parts read the members' records: one to check that all have an archive database, and calls to offer the TURN
     // servers of all members.
@@ -89,12 +111,14 @@ pub(super) fn keep_updated(member: &Member, members: &Arc<Members>, streams: &St
             + Duration::from_secs(streams.config.borrow().cluster.settle_seconds.into()),
     };
     let stop = streams.stop.clone();
-    let polling = poll_common_level(member.store.clone(), member.peers.clone());
+    let (known, is_known) = watch::channel(false);
+    let polling = poll_common_level(member.store.clone(), member.peers.clone(), known);
     tasks::spawn(stop.clone().run_until_cancelled_owned(polling));
     tasks::spawn(async move {
         stop.run_until_cancelled(record.keep_updated()).await;
         record.withdraw().await;
     });
+    LevelKnown(is_known)
 }
 
 pub(super) fn key(member: MemberId) -> Vec<u8> {
@@ -140,7 +164,7 @@ fn saved_level(store: &Store) -> FeatureLevel {
 }
 
 /// Tracks the highest feature level that all members support, for [`Peers::all_support`].
-async fn poll_common_level(store: Store, peers: Peers) {
+async fn poll_common_level(store: Store, peers: Peers, known: watch::Sender<bool>) {
     let mut saved = saved_level(&store);
     let mut common = saved.max(FeatureLevel::OLDEST);
     let cache = RecordCache::default();
@@ -153,9 +177,11 @@ async fn poll_common_level(store: Store, peers: Peers) {
             // A member without a record may be an older one that is restarting, so it keeps the level from rising.
             let published =
                 |member| cached(&store, &cache, member).and_then(|details| level_of(&details));
-            let levels = others.map(|other| published(other.member).unwrap_or(common));
-            common = levels.fold(FeatureLevel::CURRENT, Ord::min);
+            let levels = Vec::from_iter(others.map(|other| published(other.member)));
+            let assumed = levels.iter().map(|level| level.unwrap_or(common));
+            common = assumed.fold(FeatureLevel::CURRENT, Ord::min);
             peers.set_common_level(common);
+            known.send_replace(common == FeatureLevel::CURRENT || levels.contains(&Some(common)));
         }
         if common != saved {
             let value = Bytes::copy_from_slice(&common.0.to_be_bytes());
@@ -165,7 +191,12 @@ async fn poll_common_level(store: Store, peers: Peers) {
                 saved = common;
             }
         }
-        sleep(LINK_POLL_INTERVAL).await;
+        let pause = if known.is_closed() {
+            LINK_POLL_INTERVAL
+        } else {
+            LEVEL_POLL_INTERVAL
+        };
+        sleep(pause).await;
     }
 }
 

@@ -14,7 +14,6 @@ use tokio::task::block_in_place;
 
 use super::homes::{pin, users_at};
 use crate::commands::{ad_hoc, log_in, logged, pages, refused, run, trace};
-use crate::waiting::until;
 
 const ROOM: &str = "team@conference.localhost";
 
@@ -206,10 +205,8 @@ async fn a_room_is_opened_unless_a_member_is_older() -> Result<()> {
     let create = format!("room create {ROOM} enablelogging=0 --owner anna@localhost");
     run(server, &create, "").await?;
     if older_binary().is_none() {
-        // The members need a moment to learn each other's versions.
         let opening = format!("room set {ROOM} membersonly=0 enablelogging=1");
-        let is_opened = async || Ok(run(server, &opening, "").await.is_ok());
-        return until("the room is opened", is_opened).await;
+        return run(server, &opening, "").await.map(drop);
     }
 
     for change in ["membersonly=0", "enablelogging=1"] {
