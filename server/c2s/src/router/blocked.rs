@@ -24,7 +24,7 @@ impl Router {
         };
         let is_unavailable = stanza.kind() == Kind::Presence
             && stanza.presence_type() == Ok(PresenceType::Unavailable);
-        if (is_unavailable && self.presence.is_room(to)) || self.may_be_exempt(from, stanza) {
+        if (is_unavailable && self.presence.is_room(to)) || self.defers_sender_rules(from, stanza) {
             return false;
         }
         let error = separated();

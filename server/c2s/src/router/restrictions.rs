@@ -84,7 +84,7 @@ impl Router {
         if to.as_str() == from.bare.domain() || self.is_surely_allowed(from, stanza, to) {
             return None;
         }
-        let may_be_exempt = self.may_be_exempt(from, stanza);
+        let is_deferred = self.defers_sender_rules(from, stanza);
         let (config, cache) = (self.config.borrow().clone(), self.cache.clone());
         let (rosters, metrics) = (self.post.rosters.clone(), self.metrics.clone());
         let (from, stanza, to) = (from.clone(), stanza.clone(), to.clone());
@@ -97,7 +97,7 @@ impl Router {
                 Err(error) => return Err(storage_error(&error)),
             };
             if is_excluded(&account, &stanza, &to) {
-                return if may_be_exempt {
+                return if is_deferred {
                     Ok(())
                 } else {
                     Err(separated())

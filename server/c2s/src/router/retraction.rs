@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use eider_config::Config;
-use eider_core::messages::pipeline::{Next, Sides, is_outbound_retraction, may_be_exempt};
+use eider_core::messages::pipeline::{Next, Sides, defers_sender_rules};
 use eider_core::messages::retraction::Retraction;
 use eider_core::messages::versions::BeyondSearch;
 use eider_core::sessions::SessionHandle;
@@ -13,13 +13,10 @@ use super::{Router, Step, load_and_reroute, refuse};
 
 impl Router {
     /// Whether a stanza is an account's retraction to which the pipeline applies the barriers and the sender's contact policy.
-    pub(super) fn may_be_exempt(&self, from: &SessionHandle, stanza: &Stanza) -> bool {
+    pub(super) fn defers_sender_rules(&self, from: &SessionHandle, stanza: &Stanza) -> bool {
         let config = self.config.borrow();
-        let is_exempt = |to| {
-            may_be_exempt(&config, &from.full, to, stanza)
-                || is_outbound_retraction(&config, &from.full, to, stanza)
-        };
-        from.account.is_some() && stanza.to().is_some_and(is_exempt)
+        let defers = |to| defers_sender_rules(&config, &from.full, to, stanza);
+        from.account.is_some() && stanza.to().is_some_and(defers)
     }
 
     /// Adds a retraction's tombstones to its message. If they are not loaded yet, returns a step that loads them and has the

@@ -36,7 +36,8 @@ use tokio::time::Instant;
 
 use self::outgoing::Outgoing;
 use self::privacy::sender_reason;
-pub use self::retractions::{is_outbound_retraction, may_be_exempt};
+use self::retractions::is_outbound_retraction;
+pub use self::retractions::{defers_sender_rules, may_be_exempt};
 use crate::account::cache::{AccountCache, CachedAccount, Counted, MaybeAccount, OfflineLimit};
 use crate::destination::Destination;
 use crate::messages::delivery::{Recipients, Verdict, message_verdict};

@@ -9,7 +9,7 @@ use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::Stanza;
 
 use super::outgoing::Outgoing;
-use super::{Pipeline, is_outbound_retraction, may_be_exempt};
+use super::{Pipeline, defers_sender_rules};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::{PrivacyList, Refusal};
 use crate::sessions::SessionHandle;
@@ -77,9 +77,7 @@ impl Pipeline {
             _ => Ok(()),
         };
         match check(out.to) {
-            // `Pipeline::is_stopped_by_sender` applies the sender's rules to these.
-            Err(_) if may_be_exempt(out.config, out.from, out.to, stanza) => {}
-            Err(_) if is_outbound_retraction(out.config, out.from, out.to, stanza) => {}
+            Err(_) if defers_sender_rules(out.config, out.from, out.to, stanza) => {}
             // A user who has blocked somebody can still delete what she has sent him.
             Err(error)
                 if error == Refusal::BlockList.own_error()

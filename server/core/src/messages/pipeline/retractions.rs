@@ -25,8 +25,20 @@ pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> 
         && matches!(Destination::of(config, to), Destination::Account(_))
 }
 
+/// Whether a stanza is a retraction that its sender's own rules must not refuse, because it removes at least her copy.
+/// `Pipeline::is_stopped_by_sender` applies those rules later.
+pub fn defers_sender_rules(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+    may_be_exempt(config, from, to, stanza) || is_outbound_retraction(config, from, to, stanza)
+}
+
 /// Whether a stanza is a local user's retraction for a remote address. If her own rules stop it, it still removes her copy.
-pub fn is_outbound_retraction(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+/// It is not sent, because only the remote server could tell whether it removes a text there.
+pub(super) fn is_outbound_retraction(
+    config: &Config,
+    from: &Jid,
+    to: &Jid,
+    stanza: &Stanza,
+) -> bool {
     is_users_retraction(config, from, stanza)
         && config.host(from.domain()).is_some()
         && matches!(Destination::of(config, to), Destination::Remote)
