@@ -20,6 +20,9 @@ const MENTION: &str =
     "<reference xmlns='urn:xmpp:reference:0' type='mention' uri='xmpp:anna@localhost'/>";
 const REGISTER: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
     <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
+const MUTE_TEAM: &str = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'>\
+    <item id='team@conference.localhost'><conference xmlns='urn:xmpp:bookmarks:1' autojoin='true'><extensions>\
+    <notify xmlns='urn:xmpp:notification-settings:1'><never/></notify></extensions></conference></item></publish></pubsub>";
 
 /// An application's backend, which acts for the users through the HTTP API.
 struct Backend<'a> {
@@ -185,8 +188,9 @@ async fn a_retraction_replaces_a_notification_from_before_a_restart() -> Result<
     // Emil's notification follows when those are finished, so only his can be sent again after the restart.
     backend.send("emil", "last", json!({})).await?;
     accept(&mut service).await?;
-    // The notification of Bert's message stays on the phone when Anna mutes him.
+    // The notification of Bert's message stays on the phone when Anna mutes him. So does the team's, which a bookmark mutes.
     backend.set("bert", json!({ "muted": true })).await?;
+    phone.ask("set", "b", MUTE_TEAM).await?;
     block_in_place(|| server.terminate())?;
     block_in_place(|| server.run())?;
 

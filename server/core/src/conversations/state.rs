@@ -329,6 +329,8 @@ pub(crate) type Bookmarks = HashMap<BareJid, Bookmarked>;
 pub struct Bookmarked {
     /// The nickname and the XEP-0492 setting.
     pub setting: RoomSetting,
+    /// When it was last published, so its setting has applied at least since then.
+    pub published_at: Timestamp,
     autojoin: bool,
     is_pinned: bool,
 }
@@ -384,6 +386,7 @@ impl Bookmarked {
                 notify: extensions.and_then(Notify::for_phones),
                 nick: conference.child_text("nick", ns::BOOKMARKS),
             },
+            published_at: item.at,
             autojoin: boolean::is_true(conference.attr("autojoin")),
             is_pinned: extensions.is_some_and(|all| all.has("pinned", ns::PINNING)),
         };

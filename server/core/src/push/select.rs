@@ -11,7 +11,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::forwarding;
 use eider_xmpp::payload::preview::Preview;
 use eider_xmpp::payload::privacy::Traffic;
-use eider_xmpp::payload::push::Notify;
+use eider_xmpp::payload::push::{Notify, RoomSetting};
 use eider_xmpp::payload::visible::{
     Visible, cancelled_call, has_custom_payload, is_quiet_edit, is_retraction, is_silent,
     is_transient, visible,
@@ -283,10 +283,9 @@ fn select(
     }
     let mut summary = summarise(stanza, kind, room, at, &notified)?;
     if clears {
-        let muted_since = states.muted_since(chat, at);
-        summary.message.muted_since = muted_since.map(|since| since.0);
-        summary.message.is_in_alerting_chat = (muted_since.is_some() || !states.is_muted(chat, at))
-            && wants_room(account, &notified, stanza, room);
+        let is_room_wanted = wants_room(account, &notified, stanza, room);
+        let silenced_since = room_silenced_since(devices, &notified, chat);
+        note_mutes(&mut summary, account, is_room_wanted, silenced_since);
     }
     Some(Wake {
         account: account.bare().clone(),
@@ -309,6 +308,43 @@ fn wants_room(
     };
     let mut selected = selected.iter();
     selected.any(|device| room_verdict(account, devices, device, stanza, room) == Verdict::Notify)
+}
+
+/// Records in a retraction's summary whether its message may have alerted the user, and up to which time.
+fn note_mutes(
+    summary: &mut Summary,
+    account: &CachedAccount,
+    is_room_wanted: bool,
+    silenced_since: Option<Timestamp>,
+) {
+    let (states, chat) = (account.states(), summary.sender.bare_str());
+    let at = Timestamp(summary.at);
+    let muted_since = states.muted_since(chat, at);
+    let was_unmuted = muted_since.is_some() || !states.is_muted(chat, at);
+    let silenced_since = if is_room_wanted { None } else { silenced_since };
+
+    let earliest = muted_since.into_iter().chain(silenced_since).min();
+    summary.message.muted_since = earliest.map(|since| since.0);
+    summary.message.is_in_alerting_chat =
+        was_unmuted && (is_room_wanted || silenced_since.is_some());
+}
+
+/// When the bookmark or the rules that restrict a room's notifications on these devices were last stored. Earlier messages may
+/// have notified. `None` if there is no such restriction.
+fn room_silenced_since(
+    devices: &Devices,
+    selected: &[&Arc<Device>],
+    room: &str,
+) -> Option<Timestamp> {
+    let restricts = |setting: &RoomSetting| setting.notify.is_some_and(|one| one != Notify::Always);
+    let bookmark = devices.rooms.get(room);
+    let bookmark = bookmark.filter(|bookmark| restricts(&bookmark.setting));
+    let with_rule = selected.iter().filter(|device| {
+        device.omitted.contains(room) || device.settings.rooms.get(room).is_some_and(restricts)
+    });
+
+    let times = with_rule.map(|device| device.enabled_at);
+    times.chain(bookmark.map(|one| one.published_at)).max()
 }
 
 /// The kind of notification that a stanza causes or replaces.

@@ -58,7 +58,8 @@ pub(super) struct MessageDetails {
     /// Set if the device is known to have got no notification for that chat since this time, but may show an older one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recorded_since: Option<i64>,
-    /// When the user muted the chat of a retraction. Later messages have caused no notification.
+    /// When the user muted the chat of a retraction, or last stored a setting that silences its room. Later messages have
+    /// caused no notification.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub muted_since: Option<i64>,
     /// Whether this unread message is shown instead of a retraction. It is decided for each attempt to notify a device.

@@ -3,6 +3,7 @@
 //!
 //! A browser or an iPhone shows "Message deleted" even if it had nothing to replace. The retraction is therefore sent only if its
 //! message is older than the records and than any mute of its chat, and would alert the user with her other present settings.
+//! A mute in a bookmark or in a device's registration has no time of its own, so it counts from when that was last stored.
 //!
 //! The age of a message is unknown if its room has no archive here. Such a room notifies through a session, so the record is also
 //! saved with that session.
