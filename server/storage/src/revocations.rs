@@ -255,7 +255,7 @@ pub trait Revocations: Sql {
             Some(Subject::Content(..) | Subject::Detail(_) | Subject::ErasedHost) => {
                 Some(Access::Destroyed)
             }
-            Some(Subject::Cleared(..)) => Some(Access::Nothing),
+            Some(Subject::Cleared(..) | Subject::VCardField(..)) => Some(Access::Nothing),
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }

@@ -3,8 +3,8 @@
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
 
-use super::PASSWORD;
 use super::removals::{history, log_in, run_all};
+use super::{PASSWORD, back_up, restore};
 
 const CLEARED: &str = "cleared@conference.localhost";
 const DESTROYED: &str = "destroyed@conference.localhost";
@@ -77,6 +77,39 @@ pub(super) async fn check(server: &Server, said: &str) -> Result<()> {
     let card = dora.ask("get", "v", "<vCard xmlns='vcard-temp'/>").await?;
     let card = card.to_string();
     ensure!(card.contains("Gardener") && !card.contains("555"), "{card}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_the_messages_that_a_clearing_kept_come_back() -> Result<()> {
+    let server = Server::start(Kind::Eider, "")?;
+    server
+        .add_accounts(&["dora", "emil"].map(str::to_owned), PASSWORD)
+        .await?;
+    let mut emil = log_in(&server, "emil").await?;
+    for text in ["first", "second", "third"] {
+        let message =
+            format!("<message type='chat' to='dora@localhost'><body>{text}</body></message>");
+        emil.send(message.as_bytes()).await?;
+    }
+    emil.barrier().await?;
+    drop(emil);
+    let backup = back_up(&server, "backup").await?;
+
+    // Dora's client acknowledges only the first message.
+    server.terminate()?;
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    let sql = "UPDATE archive_owner SET acked_up_to = (SELECT min(a.pos) FROM archive a WHERE a.owner = archive_owner.owner)
+               WHERE owner = (SELECT id FROM account WHERE localpart = 'dora')";
+    assert_eq!(database.execute(sql, [])?, 1);
+    drop(database);
+    run_all(&server, &["user clear-history dora@localhost"]).await?;
+
+    restore(&server, &backup, &["--replace"])?;
+    server.run()?;
+    let all = history(&server, "dora", "dora@localhost").await?;
+    let found = [">first<", ">second<", ">third<"].map(|text| all.contains(text));
+    assert_eq!(found, [false, true, true], "{all}");
     Ok(())
 }
 

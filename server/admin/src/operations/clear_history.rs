@@ -43,10 +43,22 @@ pub struct HistoryCleared {
 }
 
 /// Returns the number of deleted messages. The record for a restore comes last, so that it covers a backup from meanwhile too.
-async fn clear(storage: &dyn Storage, owner: AccountId) -> Result<u64, Failure> {
+async fn clear_account(storage: &dyn Storage, owner: AccountId) -> Result<u64, Failure> {
+    let messages = retain(storage, owner, KEEP_NOTHING, Cause::Request).await?;
+    let delivered = storage.archive_watermark(owner).await?.into_ranges();
+    for ranges in delivered.chunks(Clearing::RANGES_MAX) {
+        storage
+            .revocation_of_clearing(owner, Clearing::History(ranges))
+            .await?;
+    }
+    Ok(messages)
+}
+
+/// Like [`clear_account`]. A room has no undelivered messages.
+async fn clear_room(storage: &dyn Storage, owner: AccountId) -> Result<u64, Failure> {
     let messages = retain(storage, owner, KEEP_NOTHING, Cause::Request).await?;
     storage
-        .revocation_of_clearing(owner, Clearing::History)
+        .revocation_of_clearing(owner, Clearing::History(&[]))
         .await?;
     Ok(messages)
 }
@@ -66,7 +78,7 @@ impl Operation for UserClearHistory {
     async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
         let account = context.account(&self.account)?;
         let owner = context.account_id(&account).await?;
-        let messages = clear(context.storage(), owner).await?;
+        let messages = clear_account(context.storage(), owner).await?;
         // Clear the cached conversation list too, because it shows whom the account has talked to.
         context.storage().conversation_cache_put(owner, &[]).await?;
         if let Ok(live) = context.live() {
@@ -99,7 +111,7 @@ impl Operation for RoomClearHistory {
             let failure = Failure::new(FailureKind::NotFound, format!("there is no room {room}"));
             return Err(failure.hint("eider room list"));
         };
-        let messages = clear(storage, record.id).await?;
+        let messages = clear_room(storage, record.id).await?;
         if let Ok(live) = context.live() {
             live.rooms.history_cleared(&room).await;
         }

@@ -9,11 +9,16 @@ use eider_core::messages::deletion::{retract_again, stored_row};
 use eider_core::messages::stanza_ids::StanzaIds;
 use eider_maintenance::retention::retain;
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchiveRetention, Cause, DeletedPeers, Direction, Error,
-    LostDeletion, PageRequest, Position, Revocation, Storage, Timestamp,
+    AccountId, ArchiveFilter, ArchiveRetention, Cause, Commit, CommitError, DeletedPeers,
+    Direction, Error, LostDeletion, PageRequest, PosRange, Position, Revocation, Storage,
+    Timestamp, Watermark,
 };
 
 const PEERS_PER_QUERY: u32 = 1_000;
+const NEWEST_ROW: PageRequest = PageRequest {
+    direction: Direction::Backward,
+    ..PageRequest::FIRST_ROW
+};
 
 /// Ends the temporary rooms again whose ends are among `lost`, so that their names are free. Returns the deletions of the
 /// archives of destroyed persistent rooms, which stay.
@@ -83,9 +88,12 @@ pub(super) async fn repeat(
                 found.map(|count| chats += count)
             }
             Some(LostDeletion::History {
-                owner, is_account, ..
+                owner,
+                is_account,
+                delivered,
+                ..
             }) => {
-                let found = clear(storage, owner, is_account, revocation.at).await;
+                let found = clear(storage, owner, is_account, delivered, revocation.at).await;
                 found.map(|was_back| archives += usize::from(was_back))
             }
             Some(LostDeletion::VCardField {
@@ -108,7 +116,16 @@ pub(super) async fn repeat(
         }
     }
     storage.revocations_settle(&settled).await?;
+    Ok(summary(messages, chats, archives, fields, waiting))
+}
 
+fn summary(
+    messages: usize,
+    chats: usize,
+    archives: usize,
+    fields: usize,
+    waiting: usize,
+) -> Vec<String> {
     let mut sentences = Vec::new();
     if messages + chats > 0 {
         sentences.push(format!(
@@ -125,7 +142,7 @@ pub(super) async fn repeat(
             "deletions of messages that cannot be repeated now: {waiting}; run `eider check`; the next start tries again"
         ));
     }
-    Ok(sentences)
+    sentences
 }
 
 /// Returns whether the archive had messages from before it was cleared.
@@ -133,8 +150,13 @@ async fn clear(
     storage: &dyn Storage,
     owner: AccountId,
     is_account: bool,
+    delivered: Vec<PosRange>,
     cleared_at: Timestamp,
 ) -> Result<bool, Error> {
+    if is_account {
+        acknowledge(storage, owner, delivered, cleared_at).await?;
+    }
+
     let keep = ArchiveRetention {
         not_before: Some(latest(cleared_at)),
         rows_max: None,
@@ -144,6 +166,48 @@ async fn clear(
         storage.conversation_cache_put(owner, &[]).await?;
     }
     Ok(messages > 0)
+}
+
+/// Marks the messages that were delivered before a clearing as delivered again, because retention keeps all others.
+async fn acknowledge(
+    storage: &dyn Storage,
+    account: AccountId,
+    mut delivered: Vec<PosRange>,
+    cleared_at: Timestamp,
+) -> Result<(), Error> {
+    let earlier = ArchiveFilter {
+        end: Some(latest(cleared_at)),
+        ..ArchiveFilter::default()
+    };
+    let page = storage
+        .archive_query(account, &earlier, &NEWEST_ROW)
+        .await?;
+    let Some(newest) = page.rows.last().map(|row| row.pos) else {
+        return Ok(());
+    };
+
+    // A restored database may assign the later positions to new messages.
+    delivered.retain(|range| range.first <= newest);
+    for range in &mut delivered {
+        range.last = range.last.min(newest);
+    }
+
+    let stored = storage.archive_watermark(account).await?;
+    delivered.extend(stored.into_ranges());
+    let commit = Commit {
+        watermarks: vec![(account, Watermark::covering(delivered))],
+        ..Commit::default()
+    };
+    match storage.archive_commit(commit).await {
+        Ok(_) => Ok(()),
+        Err(CommitError::Failed(error)) => Err(error),
+        Err(CommitError::Unknown(unknown)) => {
+            let outcome = storage.archive_resolve(&unknown).await?;
+            outcome
+                .map(drop)
+                .ok_or_else(|| Error::Unavailable("the commit was lost".into()))
+        }
+    }
 }
 
 /// Returns whether the message had its text.
@@ -168,10 +232,6 @@ async fn delete_chats(
     deleted: &DeletedPeers,
 ) -> Result<usize, Error> {
     let ids = StanzaIds::new(SealedIds::load(storage, STANZA_ID_KEY).await?);
-    let newest = PageRequest {
-        direction: Direction::Backward,
-        ..PageRequest::FIRST_ROW
-    };
     let (mut after, mut count) = (String::new(), 0);
     loop {
         let peers = storage
@@ -190,7 +250,7 @@ async fn delete_chats(
                 ..ArchiveFilter::default()
             };
             if let Some(row) = storage
-                .archive_query(account, &filter, &newest)
+                .archive_query(account, &filter, &NEWEST_ROW)
                 .await?
                 .rows
                 .last()

@@ -6,7 +6,7 @@
 
 use super::{Access, Revocation, Stamp, Subject, digest_of, record};
 use crate::sql::{Dialect, Sql, Statement, statement};
-use crate::{AccountId, Error, Position};
+use crate::{AccountId, Error, PosRange, Position, Watermark};
 
 /// A deletion that a restored database may have lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +29,8 @@ pub enum LostDeletion {
         address: String,
         is_account: bool,
         is_temporary_room: bool,
+        /// See [`Clearing::History`].
+        delivered: Vec<PosRange>,
     },
     VCardField {
         account: AccountId,
@@ -41,10 +43,43 @@ pub enum LostDeletion {
 /// What was deleted as a whole.
 #[derive(Debug, Clone, Copy)]
 pub enum Clearing<'a> {
-    /// The archive of an account or a room.
-    History,
+    /// The archive of an account or a room, with at most [`Clearing::RANGES_MAX`] ranges of the account's messages that were
+    /// delivered by then. A clearing keeps undelivered messages, and a backup has more of those.
+    History(&'a [PosRange]),
     /// A field of an account's vCard, by a name without spaces.
     VCardField(&'a str),
+}
+
+impl Clearing<'_> {
+    /// The ranges are part of the subject, which must fit into an entry of PostgreSQL's index.
+    pub const RANGES_MAX: usize = 50;
+}
+
+impl Watermark {
+    /// The watermark that covers these ranges, which may overlap and be in any order.
+    pub fn covering(mut ranges: Vec<PosRange>) -> Watermark {
+        ranges.sort_by_key(|range| range.first);
+        let mut watermark = Watermark::default();
+        for range in ranges {
+            let end = match watermark.acked_above.last_mut() {
+                Some(previous) => &mut previous.last,
+                None => &mut watermark.acked_up_to,
+            };
+            if range.first.0 <= end.0.saturating_add(1) {
+                *end = range.last.max(*end);
+            } else {
+                watermark.acked_above.push(range);
+            }
+        }
+        watermark
+    }
+
+    /// All acknowledged positions, in order.
+    pub fn into_ranges(mut self) -> Vec<PosRange> {
+        let (first, last) = (Position(0), self.acked_up_to);
+        self.acked_above.insert(0, PosRange { first, last });
+        self.acked_above
+    }
 }
 
 impl Revocation {
@@ -64,10 +99,28 @@ pub(super) fn record_clearing(dialect: Dialect, owner: AccountId, what: Clearing
     let subjects = "SELECT 'cleared ' || id || ' ' || created_at || CAST($2 AS text) AS subject
                     FROM (SELECT id, created_at FROM account WHERE id = $1 UNION ALL SELECT id, created_at FROM room WHERE id = $1) o";
     let suffix = match what {
-        Clearing::History => String::new(),
+        Clearing::History([]) => String::new(),
+        Clearing::History(delivered) => {
+            let ranges = delivered
+                .iter()
+                .map(|range| format!("{}-{}", range.first.0, range.last.0));
+            format!(" delivered {}", Vec::from_iter(ranges).join(","))
+        }
         Clearing::VCardField(name) => format!(" {name}"),
     };
     statement!(record(dialect, subjects), owner, suffix)
+}
+
+/// Parses the ranges that [`record_clearing`] has written.
+pub(super) fn parse_ranges(text: &str) -> Option<Vec<PosRange>> {
+    let ranges = text.split(',').map(|range| {
+        let (first, last) = range.split_once('-')?;
+        Some(PosRange {
+            first: Position(first.parse().ok()?),
+            last: Position(last.parse().ok()?),
+        })
+    });
+    ranges.collect()
 }
 
 /// The other sides of deleted chats, as digests.
@@ -148,7 +201,7 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
                 peers: DeletedPeers(peers.clone()),
             },
         ),
-        (Some(Subject::Cleared(owner, Clearing::History)), Access::Nothing) => {
+        (Some(Subject::Cleared(owner, delivered)), Access::Nothing) => {
             let text = "SELECT localpart || '@' || host, true, false FROM account WHERE id = $1 AND created_at = $2
                         UNION ALL SELECT name || '@' || service, false, persistent = 0 FROM room
                         WHERE id = $1 AND created_at = $2";
@@ -159,10 +212,11 @@ pub(super) async fn deletion<S: Sql + ?Sized>(
                     address: row.get(0)?,
                     is_account: row.get(1)?,
                     is_temporary_room: row.get(2)?,
+                    delivered: delivered.clone(),
                 })
             });
         }
-        (Some(Subject::Cleared(account, Clearing::VCardField(name))), Access::Nothing) => {
+        (Some(Subject::VCardField(account, name)), Access::Nothing) => {
             let text = "SELECT 1 FROM account WHERE id = $1 AND (last_login > $2 OR last_at > $2)";
             let later_use = statement!(text, account.id, revocation.at);
             if !sql.select(later_use).await?.is_empty() {

@@ -19,6 +19,7 @@
 //! | `deleted NODE`, `purged NODE`, `item NODE DIGEST` | A deleted node, the purge of its items, and a retracted item |
 //! | `message OWNER POSITION`, `chat ACCOUNT POSITION` | A retracted message, and the chats that were deleted up to a position |
 //! | `cleared OWNER`, `cleared ACCOUNT FIELD` | A cleared archive, and a field that was removed from a vCard |
+//! | `cleared ACCOUNT delivered FIRST-LAST,…` | A cleared archive, with the positions that were delivered by then |
 //! | `profile ACCOUNT COLUMN`, `subject ROOM`, `report ID` | A cleared field of a profile, a cleared subject, and a closed report |
 //! | `file OWNER CREATED DIGEST`, `purged-file …`, `files ACCOUNT` | A deleted upload, and a mark that a user deletes all with her account |
 //!
@@ -28,11 +29,12 @@ use super::details::Detail;
 use super::files::DeletedFile;
 use super::items::Content;
 use super::lists::List;
+use super::messages::parse_ranges;
 use super::policies::Holder;
 use super::rooms::Member;
 use super::viewers::Shown;
-use super::{COMPONENTS_KEY, Clearing, HOOKS_KEY, Stamp};
-use crate::{HOSTS_VERSION_KEY, Position};
+use super::{COMPONENTS_KEY, HOOKS_KEY, Stamp};
+use crate::{HOSTS_VERSION_KEY, PosRange, Position};
 
 /// The kinds of subjects. Each has its own limit, so that the frequent ones cannot displace the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,7 +90,8 @@ pub(super) enum Subject<'a> {
     Content(Stamp, Content),
     Message(Stamp, Position),
     Chats(Stamp, Position),
-    Cleared(Stamp, Clearing<'a>),
+    Cleared(Stamp, Vec<PosRange>),
+    VCardField(Stamp, &'a str),
     File(DeletedFile),
     Detail(Detail<'a>),
     Viewers(Shown<'a>),
@@ -137,10 +140,11 @@ impl Subject<'_> {
                 Subject::Content(stamp(id, at)?, Content::Item(digest.parse().ok()?))
             }
             ["message", id, at, pos] => Subject::Message(stamp(id, at)?, position(pos)?),
-            ["cleared", id, at] => Subject::Cleared(stamp(id, at)?, Clearing::History),
-            ["cleared", id, at, name] => {
-                Subject::Cleared(stamp(id, at)?, Clearing::VCardField(name))
+            ["cleared", id, at] => Subject::Cleared(stamp(id, at)?, Vec::new()),
+            ["cleared", id, at, "delivered", ranges] => {
+                Subject::Cleared(stamp(id, at)?, parse_ranges(ranges)?)
             }
+            ["cleared", id, at, name] => Subject::VCardField(stamp(id, at)?, name),
             ["profile", id, at, column] => {
                 Subject::Detail(Detail::of_profile(stamp(id, at)?, column)?)
             }
