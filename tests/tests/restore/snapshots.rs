@@ -171,6 +171,7 @@ async fn a_member_without_the_files_reads_the_destination_on_postgresql() -> Res
     std::fs::create_dir(&directory)?;
     member.change_config(&format!("backup.directory = '{}'", directory.display()))?;
     run(member, "reload", "").await?;
+    let last_running = std::time::UNIX_EPOCH.elapsed()?.as_micros() - 10_000_000;
     revoke(member).await?;
     let sent =
         "test -s destination/*/erased-accounts && grep -q '\"token ' destination/*/revocations &&
@@ -190,6 +191,12 @@ async fn a_member_without_the_files_reads_the_destination_on_postgresql() -> Res
         "rm -f data/erased-accounts data/revocations; mv destination away",
     )?;
     run(member, &format!("restore {}", backup.display()), "").await?;
+    // The restored state is so recent that the cluster seems to be still running.
+    let sql = format!(
+        r#"INSERT INTO meta (key, value) VALUES ('backup_downtime', convert_to('{{"since":{last_running},"unread":[]}}', 'UTF8'))
+           ON CONFLICT (key) DO UPDATE SET value = excluded.value"#
+    );
+    cluster.database.sql("restored", &sql)?;
     shell(member, None, "mv away destination")?;
     block_in_place(|| cluster.run(&[0]))?;
     check_revoked(member).await

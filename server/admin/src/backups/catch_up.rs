@@ -41,16 +41,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Whether the attempt at this process's start has failed.
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// The times whose records the database may lack.
-async fn unread_times(storage: &dyn Storage, config: &Config) -> Result<Downtime, Error> {
-    let times = Downtime::read(storage).await?;
-    Ok(if config.cluster.is_on() {
-        times.of_cluster()
-    } else {
-        times
-    })
-}
-
 async fn known_until(storage: &dyn Storage) -> Result<Option<Timestamp>, Error> {
     let stored = storage.meta_get(BEHIND_KEY).await?;
     let bytes = stored.and_then(|bytes| <[u8; 8]>::try_from(&bytes[..]).ok());
@@ -77,7 +67,7 @@ async fn fetch(source: &Source<'_>, directory: &Path) -> Result<(), Failure> {
     // This fails for a disk that is not mounted, which would seem to have no records.
     holder::destination_doubt(source, &destination).await?;
     let database = identity::id(source.storage).await?;
-    let times = unread_times(source.storage, source.config).await?;
+    let times = Downtime::read(source.storage).await?;
     let fetched = records::fetch_all(&destination, &database, directory, &times).await?;
     for warning in fetched.warnings {
         tracing::warn!("{warning}");
@@ -106,7 +96,7 @@ async fn take_over(
         let failed = |error| cannot("apply the revocations")(io::Error::other(error));
         has_missed = applied.map_err(failed)?;
     } else if config.cluster.is_on() {
-        // Once the database counts as caught up, other members serve without reading the destination.
+        // Once the database counts as caught up, other members no longer read these records from the destination.
         revocations::apply_at_start(storage, config).await?;
     }
     if has_missed && config.cluster.is_on() {
@@ -145,12 +135,6 @@ async fn attempt(
     result
 }
 
-/// Whether this member joins a running cluster that has read everything.
-async fn is_up_to_date(storage: &dyn Storage, config: &Config) -> Result<bool, Error> {
-    let has_no_downtime = unread_times(storage, config).await?.is_empty();
-    Ok(has_no_downtime && known_until(storage).await?.is_none())
-}
-
 /// Makes one attempt, or after a long downtime repeats it for [`HOLD_TIMEOUT`].
 async fn hold_start(
     storage: &dyn Storage,
@@ -160,10 +144,6 @@ async fn hold_start(
     let deadline = Instant::now() + HOLD_TIMEOUT;
     let mut pause = FIRST_PAUSE;
     loop {
-        if is_up_to_date(storage, config).await? {
-            // If this member becomes the keeper, the time before its start must not count as a downtime.
-            return Ok(downtime::caught_up(storage).await?);
-        }
         let Err(failure) = attempt(storage, config, None, START_TIMEOUT).await else {
             return Ok(());
         };

@@ -2,6 +2,9 @@
 //!
 //! Only for those does it take over the destination's records. For an old snapshot, that is all the time since it was taken. A
 //! record from a time in which the server was running is either its own, or a clone's.
+//!
+//! A member that joins a running cluster reads the time since the keeper's last record too, because a database that was restored
+//! to a recent state looks the same.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -39,19 +42,6 @@ impl Downtime {
     /// Whether the database is known to have been out of use for longer than a restart takes, so that it may be a snapshot.
     pub fn is_long(&self) -> bool {
         (1..clock::timestamp().minus_seconds(RESTART_SECONDS).0).contains(&self.since)
-    }
-
-    /// Leaves out the time since the keeper's last record if that is recent, because the cluster is then still running.
-    pub fn of_cluster(mut self) -> Downtime {
-        let recent = clock::timestamp().minus_seconds(2 * RUNNING_INTERVAL.as_secs());
-        if self.since > recent.0 {
-            self.since = i64::MAX;
-        }
-        self
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.since == i64::MAX && self.unread.is_empty()
     }
 
     fn note_running(&mut self, started: i64, now: i64) {
@@ -101,17 +91,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_running_cluster_has_no_downtime_and_a_restart_is_not_long() {
-        for (seconds, is_running, is_long) in
-            [(70, true, false), (300, false, false), (900, false, true)]
-        {
+    fn a_restart_is_not_a_long_downtime() {
+        for (seconds, is_long) in [(70, false), (300, false), (900, true)] {
             let since = clock::timestamp().minus_seconds(seconds).0;
             let downtime = Downtime {
                 since,
                 unread: Vec::new(),
             };
             assert_eq!(downtime.is_long(), is_long);
-            assert_eq!(downtime.of_cluster().is_empty(), is_running);
         }
         assert!(!Downtime::default().is_long());
     }
