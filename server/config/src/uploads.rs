@@ -96,10 +96,15 @@ impl Config {
         let (directory, bucket) = (&self.uploads.directory, &self.uploads.bucket);
         match (&bucket.name, directory) {
             (Some(name), _) => Some(UploadPlace::Bucket(name, bucket)),
-            (None, Some(directory)) => Some(UploadPlace::Folder(directory.clone())),
             (None, None) if self.cluster.is_on() => None,
-            (None, None) => Some(UploadPlace::Folder(self.data_directory.join("uploads"))),
+            (None, _) => Some(UploadPlace::Folder(self.upload_directory())),
         }
+    }
+
+    /// The configured or default directory for uploads. [`Config::upload_place`] decides whether it is in use.
+    pub fn upload_directory(&self) -> PathBuf {
+        let configured = self.uploads.directory.clone();
+        configured.unwrap_or_else(|| self.data_directory.join("uploads"))
     }
 
     /// Whether this host's accounts may upload files, which requires the feature, a store and a web listener.

@@ -132,8 +132,7 @@ pub(super) fn check_replaced(config: &Config) -> Option<Finding> {
     let UploadPlace::Bucket(..) = config.upload_place()? else {
         return None;
     };
-    let directory = config.uploads.directory.clone();
-    let directory = directory.unwrap_or_else(|| config.data_directory.join("uploads"));
+    let directory = config.upload_directory();
 
     let entries = |path: &Path| std::fs::read_dir(path).into_iter().flatten().flatten();
     let mut files = entries(&directory).flat_map(|folder| entries(&folder.path()));
