@@ -1,7 +1,5 @@
 //! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
 
-use std::collections::BTreeSet;
-
 use eider_config::Config;
 use eider_pubsub::{AccessModel, NodeConfig};
 use eider_storage::{
@@ -218,9 +216,11 @@ async fn would_become_public(
         return Ok(false);
     }
 
-    let outsider = BareJid::parse("anybody@remote.invalid").expect("a valid address");
-    let owners = BTreeSet::from([account.to_owned()]);
-    changes.cache.owners_exclude(&owners, &outsider).await
+    let Ok(owner) = BareJid::parse(account) else {
+        return Ok(false);
+    };
+    let cached = changes.cache.load_local(&owner).await?;
+    Ok(cached.is_some_and(|cached| cached.has_policy()))
 }
 
 /// Deletes these nodes, and returns their number.
