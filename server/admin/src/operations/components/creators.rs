@@ -16,7 +16,7 @@ pub(super) async fn changes(storage: &dyn Storage) -> Result<Vec<AuditEntry>, Er
     storage.audit_of_server(&operations, CHANGES_MAX).await
 }
 
-/// Who has added or adopted a component, or `None` if `changes` leave that uncertain.
+/// The caller who added or adopted a component. `None` unless its newest entry in `changes` is a successful addition or adoption.
 pub(super) async fn find(
     storage: &dyn Storage,
     changes: &[AuditEntry],
