@@ -112,6 +112,7 @@ pub fn run(
     stop: CancellationToken,
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
+        let mut upgraded_at = clock::timestamp();
         let _ = timeout(PACE_TIMEOUT, pace.changed()).await;
         let mut next_full_run = Instant::now();
         let mut next_words_run = Instant::now();
@@ -120,6 +121,10 @@ pub fn run(
         loop {
             let current = config.borrow().clone();
             let allowed = pace.borrow().clone();
+            let peers = &changes.sessions.peers;
+            if !peers.all_support(FeatureLevel::V0_7) {
+                upgraded_at = clock::timestamp();
+            }
             let work = async {
                 // Skip this round if another member is maintaining the database.
                 let _turn = match storage.try_maintenance_lock().await {
@@ -132,7 +137,7 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
-                correct_old_data(&*storage, &current, &changes.sessions.peers).await;
+                correct_old_data(&*storage, &current, peers, upgraded_at).await;
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
@@ -224,14 +229,19 @@ async fn forget_words_if_due(storage: &dyn Storage, due: &mut Instant) {
 }
 
 /// Corrects what releases before 0.7.0 have stored.
-async fn correct_old_data(storage: &dyn Storage, config: &Config, peers: &Peers) {
+async fn correct_old_data(
+    storage: &dyn Storage,
+    config: &Config,
+    peers: &Peers,
+    upgraded_at: Timestamp,
+) {
     let withdrawn = old_listings::withdraw(storage, config, peers).await;
     // A member of 0.6.0 may store more of the same.
     if withdrawn.is_ok() && peers.all_support(FeatureLevel::V0_7) {
         let corrected = async {
             // The progress of the retractions also records that the links and bookmarks are done.
             if !old_retractions::has_begun(storage).await? {
-                old_links::close(storage).await?;
+                old_links::close(storage, upgraded_at).await?;
                 old_bookmarks::make_private(storage).await?;
             }
             old_retractions::apply(storage, config).await

@@ -1,14 +1,15 @@
-//! Closes the invitation links by which a member whom an administrator has disabled before 0.7.0 could return with a new account.
+//! Closes the invitation links by which a member who was disabled or banned before 0.7.0 could return with a new account.
 //!
-//! Those releases stored the time, but changed no link. Repeating a step does no harm.
+//! Those releases changed no link. They stored when an account was disabled, but no time for a ban. Repeating a step does no harm.
 
 use eider_core::account::changes::{Account, Mark};
-use eider_storage::{AccountFilter, DisabledBy, Error, KnownLinks, Storage};
+use eider_storage::{AccountFilter, DisabledBy, Error, KnownLinks, Storage, Timestamp};
 
 use super::{PAUSE, ROWS_PER_STEP};
 
 /// Includes the hosts that are not served, because no setting matters here.
-pub(super) async fn close(storage: &dyn Storage) -> Result<(), Error> {
+pub(super) async fn close(storage: &dyn Storage, upgraded_at: Timestamp) -> Result<(), Error> {
+    storage.invitation_exclude_banned(upgraded_at).await?;
     for host in storage.erasure_hosts().await? {
         close_for_host(storage, &host).await?;
     }

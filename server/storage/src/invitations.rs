@@ -453,6 +453,12 @@ pub trait Invitations: Sql {
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 
+    /// Closes the links into all rooms that have a ban and pauses those into their groups, if they were created up to a time.
+    async fn invitation_exclude_banned(&self, up_to: Timestamp) -> Result<(), Error> {
+        let statements = pauses::ban_exclusion(self, up_to).await?;
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
+
     /// Whether a removal from one of its groups has paused a link.
     async fn invitation_is_paused(&self, id: &str) -> Result<bool, Error> {
         let query = statement!("SELECT 1 FROM invitation WHERE id = $1", pause_row_id(id));

@@ -83,6 +83,60 @@ async fn contacts_lose_access_to_bookmarks_and_read_positions() -> Result<()> {
     Ok(())
 }
 
+const REOPEN_LINKS: &str = "
+    UPDATE invitation SET room = (SELECT room FROM invitation c WHERE c.id = invitation.id || '/closed')
+    WHERE state = 0 AND room IS NULL;
+    DELETE FROM invitation WHERE state = 3;
+    DELETE FROM meta WHERE key = 'old_retractions'";
+
+/// Creates a link from anna into a room or a group.
+fn invite(server: &Server, option: &str, target: &str) -> Result<String> {
+    let from = "anna@localhost";
+    link(
+        server,
+        &["invite", "--from", from, "--uses", "3", option, target],
+    )
+}
+
+#[tokio::test]
+async fn links_into_a_room_with_a_ban_are_closed() -> Result<()> {
+    const GUARDED: &str = "guarded@conference.localhost";
+    const QUIET: &str = "quiet@conference.localhost";
+    let server = start("").await?;
+    for (group, room) in [("Guarded", GUARDED), ("Quiet", QUIET)] {
+        eider(
+            &server,
+            &format!("room create {room} --owner anna@localhost"),
+        )
+        .await?;
+        eider(
+            &server,
+            &format!("group add {group}@localhost anna@localhost --room {room}"),
+        )
+        .await?;
+        invite(&server, "--room", room)?;
+    }
+    let guarded = invite(&server, "--group", "Guarded")?;
+    let quiet = invite(&server, "--group", "Quiet")?;
+    eider(
+        &server,
+        &format!("room set {GUARDED} --outcast bert@localhost"),
+    )
+    .await?;
+
+    upgrade(&server, REOPEN_LINKS)?;
+    until(async || {
+        ensure!(!get(&server, &guarded, "").await?.is_ok());
+        Ok(())
+    })
+    .await?;
+    let listed = server.json_rows(&["invite", "list"])?;
+    let rooms = Vec::from_iter(listed.iter().filter_map(|one| one["room"].as_str()));
+    ensure!(rooms == [QUIET], "{listed:?}");
+    get(&server, &quiet, "").await?.expect(200, &[]);
+    Ok(())
+}
+
 #[tokio::test]
 async fn links_from_before_a_member_was_disabled_are_closed() -> Result<()> {
     const ROOM: &str = "team@conference.localhost";
@@ -94,31 +148,12 @@ async fn links_from_before_a_member_was_disabled_are_closed() -> Result<()> {
     .await?;
     let create = format!("room create {ROOM} --owner anna@localhost --member bert@localhost");
     eider(&server, &create).await?;
-    let invite = |option: &str, target: &str| {
-        link(
-            &server,
-            &[
-                "invite",
-                "--from",
-                "anna@localhost",
-                "--uses",
-                "3",
-                option,
-                target,
-            ],
-        )
-    };
-    let earlier = invite("--group", "Team")?;
-    invite("--room", ROOM)?;
+    let earlier = invite(&server, "--group", "Team")?;
+    invite(&server, "--room", ROOM)?;
     eider(&server, "user disable bert@localhost").await?;
-    let later = invite("--group", "Team")?;
+    let later = invite(&server, "--group", "Team")?;
 
-    upgrade(
-        &server,
-        "UPDATE invitation SET room = (SELECT room FROM invitation c WHERE c.id = invitation.id || '/closed') WHERE state = 0;
-         DELETE FROM invitation WHERE state = 3;
-         DELETE FROM meta WHERE key = 'old_retractions'",
-    )?;
+    upgrade(&server, REOPEN_LINKS)?;
     until(async || {
         ensure!(!get(&server, &earlier, "").await?.is_ok());
         Ok(())

@@ -98,6 +98,29 @@ pub(crate) async fn account_exclusion<S: Sql + ?Sized>(
     Ok(statements)
 }
 
+/// The statements of [`super::Invitations::invitation_exclude_banned`].
+pub(super) async fn ban_exclusion<S: Sql + ?Sized>(
+    sql: &S,
+    up_to: Timestamp,
+) -> Result<Vec<Statement>, Error> {
+    let has_ban = |room: &str| {
+        format!(
+            "EXISTS (SELECT 1 FROM room_affiliation r WHERE r.room = {room} AND r.affiliation = 'outcast')"
+        )
+    };
+    let condition = format!("i.created_at <= $1 AND {}", has_ban("s.room_id"));
+    let mut statements = vec![statement!(pause(SETTINGS, &condition), up_to)];
+
+    let rooms = format!(
+        "SELECT DISTINCT i.room FROM invitation i WHERE i.state <> 3 AND {}",
+        has_ban("i.room")
+    );
+    for room in sql.select(statement!(rooms)).await?.all(|row| row.get(0))? {
+        statements.extend(closing(room, up_to));
+    }
+    Ok(statements)
+}
+
 fn of_account(account: AccountId, links: KnownLinks) -> Statement {
     let condition = format!("a.id = $1 AND {}", links.condition());
     statement!(pause(MEMBERS, &condition), account)

@@ -154,6 +154,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("invitation_closed_room", "by token"),
     ("invitation_exclude", "takes a room's key"),
     ("invitation_exclude_account", "administrators only"),
+    ("invitation_exclude_banned", "administrators only"),
     ("invitation_is_paused", "by token"),
     ("invitation_note_refusal", "by token"),
     ("invitation_pause_for_group", "administrators only"),
