@@ -7,6 +7,7 @@
 {{- /* Only Eider's own paths, so that a website can use the same host name. */ -}}
 {{- $paths := list "/ws" "/bosh" "/chat" "/files" "/invite" "/account" "/http-bind" "/xmpp-websocket" "/.well-known/host-meta" "/.well-known/host-meta.json" -}}
 {{- $paths = concat $paths (.Values.route.extraPaths | default list) | uniq -}}
+{{- $traefikAccessLog := "traefik.ingress.kubernetes.io/router.observability.accesslogs" -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -26,10 +27,14 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "eider.labels" . | nindent 4 }}
-  {{- with .Values.ingress.annotations }}
+  {{- /* The paths of invitations, reset links and files are secrets. */}}
+  {{- $annotations := dict "nginx.ingress.kubernetes.io/enable-access-log" "false" -}}
+  {{- $_ := set $annotations $traefikAccessLog "false" -}}
+  {{- range $key, $value := .Values.ingress.annotations }}{{ $_ = set $annotations $key $value }}{{ end -}}
+  {{- /* Traefik before 3.3 ignores an Ingress with this annotation, so an empty value removes it. */ -}}
+  {{- if not (get $annotations $traefikAccessLog) }}{{ $_ = unset $annotations $traefikAccessLog }}{{ end }}
   annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+    {{- toYaml $annotations | nindent 4 }}
 spec:
   {{- with .Values.ingress.className }}
   ingressClassName: {{ quote . }}

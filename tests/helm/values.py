@@ -54,6 +54,19 @@ def dry_run(*arguments: str) -> str:
     return run("helm", "install", "eider", CHART, "--dry-run=client", *LEAST, *arguments)
 
 
+def check_access_logs() -> None:
+    nginx = "nginx.ingress.kubernetes.io/enable-access-log"
+    traefik = "traefik.ingress.kubernetes.io/router.observability.accesslogs"
+
+    def annotations(given: dict[str, str]) -> dict[str, str]:
+        values = {"ingress": {"enabled": True, "annotations": given}, "route": {"proxyNetworks": ["10.0.0.0/8"]}}
+        rendered = run("helm", "template", "eider", CHART, *LEAST, "--values=-", said=json.dumps(values))
+        return dict(re.findall(r'(\S+\.ingress\.kubernetes\.io/\S+): "(.*)"', rendered))
+
+    assert annotations({}) == {nginx: "false", traefik: "false"}
+    assert annotations({nginx: "true", traefik: ""}) == {nginx: "true"}
+
+
 def check_moved_listeners() -> None:
     def expect(listeners: dict[str, object], moved: dict[int, int], *arguments: str, warned: tuple[str, ...] = ()) -> None:
         """`moved` maps ports of the Service to their new targets."""
@@ -270,6 +283,8 @@ def check(eider: Path, directory: Path) -> None:
         refused([*LEAST, "--set=maintenance.enabled=true,maintenance.pod=1"], "less than 1")
         refused([*LEAST, r"--set=pod.labels.app\.kubernetes\.io/name=chat"], "pod.labels cannot change")
         refused([*LEAST, "--set=volume.size=10GB"], "/volume/size")
+    with step("the Ingress turns off access logs, unless the operator overrides that"):
+        check_access_logs()
     with step("no declared password or token reaches the ConfigMap"):
         check_declared_secrets()
     with step("backups are not scheduled twice, and the notes warn if PostgreSQL has none"):

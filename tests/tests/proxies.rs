@@ -15,52 +15,56 @@ use tokio::net::TcpStream;
 use crate::pages;
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-/// The file into which the site that nginx already serves is logged.
+/// The file into which the site that the proxy already serves is logged.
 const LOG: &str = "site.log";
 
 #[tokio::test]
 async fn nginx() -> Result<()> {
-    let (server, _, nginx) = start(|ports, certificate| {
+    let (server, _, nginx) = start(|ports, certificate, log| {
         let block = ReverseProxy::block_from_manual(Ipv4Addr::LOCALHOST, ports.web)?;
-        let log = certificate.with_file_name(LOG);
         let site = format!("access_log {0};\nerror_log {0};\n{block}", log.display());
         ReverseProxy::nginx(Ipv4Addr::LOCALHOST, ports.https, certificate, &site)
     })?;
     web_clients_chat(&server).await?;
-
-    // A link's token reaches no log, also while Eider is down.
-    let link = pages::link(&server, &["invite"])?;
-    let host = "Host: localhost\r\n";
-    let page = pages::get(&server, &link, host).await?;
-    assert_eq!(page.between("HTTP/1.1 ", ' ')?, "200");
-    server.terminate()?;
-    let page = pages::get(&server, &link, host).await?;
-    assert_eq!(page.between("HTTP/1.1 ", ' ')?, "502");
-    pages::get(&server, "/website", host).await?;
-    drop(nginx);
-    let log = server.directory.join("data/local-authority").join(LOG);
-    let log = std::fs::read_to_string(log)?;
-    ensure!(log.contains("/website") && !log.contains(&link), "{log}");
-    Ok(())
+    links_are_not_logged(&server, nginx).await
 }
 
 #[tokio::test]
 async fn caddy() -> Result<()> {
-    let (server, ports, _caddy) = start(ReverseProxy::caddy)?;
+    let (server, ports, caddy) = start(ReverseProxy::caddy)?;
     challenges_are_forwarded(ports).await?;
-    web_clients_chat(&server).await
+    web_clients_chat(&server).await?;
+    links_are_not_logged(&server, caddy).await
 }
 
 #[tokio::test]
 async fn traefik() -> Result<()> {
-    let (server, ports, _traefik) = start(ReverseProxy::traefik)?;
+    let (server, ports, traefik) = start(ReverseProxy::traefik)?;
     challenges_are_forwarded(ports).await?;
-    web_clients_chat(&server).await
+    web_clients_chat(&server).await?;
+    links_are_not_logged(&server, traefik).await
+}
+
+/// A link's token is not logged, also while Eider is down.
+async fn links_are_not_logged(server: &Server, proxy: ReverseProxy) -> Result<()> {
+    let link = pages::link(server, &["invite"])?;
+    let host = "Host: localhost\r\n";
+    let page = pages::get(server, &link, host).await?;
+    assert_eq!(page.between(" ", ' ')?, "200");
+    server.terminate()?;
+    let page = pages::get(server, &link, host).await?;
+    assert_eq!(page.between(" ", ' ')?, "502");
+    pages::get(server, "/website", host).await?;
+
+    drop(proxy);
+    let log = std::fs::read_to_string(server.directory.join(LOG))?;
+    ensure!(log.contains("/website") && !log.contains(&link), "{log}");
+    Ok(())
 }
 
 /// Starts a server and a proxy. The server's web clients then connect to the proxy.
 fn start(
-    proxy: impl FnOnce(ProxyPorts, &Path) -> Result<ReverseProxy>,
+    proxy: impl FnOnce(ProxyPorts, &Path, &Path) -> Result<ReverseProxy>,
 ) -> Result<(Server, ProxyPorts, ReverseProxy)> {
     let (web, plain) = (free_port()?, free_port()?);
     let config = format!(
@@ -76,7 +80,7 @@ fn start(
         plain,
     };
     let certificate = server.directory.join("data/local-authority/localhost.pem");
-    let front = proxy(ports, &certificate)?;
+    let front = proxy(ports, &certificate, &server.directory.join(LOG))?;
     server.web_port = ports.https;
     Ok((server, ports, front))
 }

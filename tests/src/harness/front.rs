@@ -163,13 +163,16 @@ impl ReverseProxy {
         Ok(example("nginx", 0)?.replace("127.0.0.1:5443", &format!("{address}:{port}")))
     }
 
-    /// Caddy as the manual configures it, with the given certificate instead of one of its own.
-    pub fn caddy(ports: ProxyPorts, certificate: &Path) -> Result<ReverseProxy> {
+    /// Caddy as the manual configures it, with the given certificate instead of one of its own, and with an access log.
+    pub fn caddy(ports: ProxyPorts, certificate: &Path, log: &Path) -> Result<ReverseProxy> {
         let directory = temporary_directory()?;
         let (ProxyPorts { http, https, .. }, certificate) = (ports, certificate.display());
         let sites = ports.localise(&example("caddyfile", 0)?).replace(
             "# your website's directives go here",
-            &format!("tls {certificate} {certificate}"),
+            &format!(
+                "tls {certificate} {certificate}\nlog {{\noutput file {}\n}}",
+                log.display()
+            ),
         );
         let options = format!(
             "admin off\ngrace_period 1s\nauto_https off\ndefault_bind 127.0.0.1\nhttp_port {http}\nhttps_port {https}"
@@ -183,7 +186,7 @@ impl ReverseProxy {
     }
 
     /// Like [`Self::caddy`], for Traefik, which listens before it has loaded its routes.
-    pub fn traefik(ports: ProxyPorts, certificate: &Path) -> Result<ReverseProxy> {
+    pub fn traefik(ports: ProxyPorts, certificate: &Path, log: &Path) -> Result<ReverseProxy> {
         let directory = temporary_directory()?;
         let (ProxyPorts { http, https, .. }, certificate) = (ports, certificate.display());
         let routes = ports.localise(&example("yaml", 1)?);
@@ -197,6 +200,8 @@ impl ReverseProxy {
             .replace("\":443\"", &format!("127.0.0.1:{https}"))
             .replace("/etc/traefik", &directory.to_string_lossy());
         let file = directory.join("traefik.yml");
+        let log = log.display();
+        let config = format!("{config}accessLog:\n  filePath: {log}\n");
         std::fs::write(&file, config + "global:\n  checkNewVersion: false\n")?;
         let mut command = isolated(repository().join("target/tools/traefik/bin/traefik"));
         command.arg("--configFile").arg(file);
