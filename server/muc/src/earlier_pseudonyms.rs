@@ -23,13 +23,30 @@ use crate::own_names::involves_nick;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::task::{RoomState, Task};
 
-/// The number of a sender's last anonymous messages whose nicknames are withheld.
-const MESSAGES_MAX: usize = 100;
-
-/// The keys of the nicknames that the sender of the stanza that the room is handling must not get.
+/// The nicknames that the sender of the stanza that the room is handling must not get.
 pub(crate) struct EarlierPseudonyms {
     session: u64,
-    keys: HashSet<String>,
+    used: UsedNicks,
+    /// The key of her reserved nickname. The change has ended the reservations, so an admin has made this one since.
+    reserved: Option<String>,
+}
+
+/// The result of a search of one sender's messages, as keys of nicknames.
+#[derive(Default)]
+struct UsedNicks {
+    /// The nickname of her newest message, if that shows her address.
+    public: Option<String>,
+    /// The nicknames of her anonymous messages. `None` if not all were read, so that any nickname may be among them.
+    anonymous: Option<HashSet<String>>,
+}
+
+impl EarlierPseudonyms {
+    fn may_include(&self, key: &str) -> bool {
+        let anonymous = self.used.anonymous.as_ref();
+        self.reserved.as_deref() != Some(key)
+            && self.used.public.as_deref() != Some(key)
+            && anonymous.is_none_or(|keys| keys.contains(key))
+    }
 }
 
 fn is_pseudonym(nick: &str, account: &BareJid) -> bool {
@@ -174,7 +191,10 @@ impl Room {
             return Some(other);
         }
         let earlier = self.earlier_pseudonyms.as_ref()?;
-        if earlier.session != input.from.key || !earlier.keys.contains(&nick::key(wanted)?) {
+        if earlier.session != input.from.key
+            || !is_pseudonym(wanted, &input.from.bare)
+            || !earlier.may_include(&nick::key(wanted)?)
+        {
             return None;
         }
         let joined = self.occupants.of(input.from.key).map(|one| one.nick());
@@ -211,48 +231,72 @@ impl Task {
         let sent =
             RecentMessages::archived(&*self.shared.storage, room.id, account.as_str(), false);
         let wanted = input.stanza.to().and_then(|to| nick::key(to.resource()?));
-        let reading = anonymous_nicks(sent, room.config.anonymous_up_to, wanted.as_ref());
-        let mut keys = match (Box::pin(reading).await, wanted) {
-            (Ok(keys), _) => keys,
+        let reading = used_nicks(sent, room.config.anonymous_up_to, wanted.as_ref());
+        let used = match Box::pin(reading).await {
+            Ok(used) => used,
             // She can still join while an archive database is down, under her address.
-            (Err(_), Some(wanted)) => HashSet::from([wanted]),
-            (Err(error), None) => return Err(storage_error(&error)),
+            Err(_) if wanted.is_some() => UsedNicks::default(),
+            Err(error) => return Err(storage_error(&error)),
         };
 
-        // The change has ended the reservations, so an admin has made this one since.
         let entry = room.affiliations.get(account.as_str());
         let reserved = entry.and_then(Entry::reserved_nick).and_then(nick::key);
-        keys.retain(|key| Some(key) != reserved.as_ref() && is_pseudonym(key, account));
         room.earlier_pseudonyms = Some(EarlierPseudonyms {
             session: input.from.key,
-            keys,
+            used,
+            reserved,
         });
         Ok(())
     }
 }
 
-/// The keys of the nicknames in a sender's last messages up to `boundary`, except that of a newest message that shows her address.
-/// If that is the `wanted` one, the others do not matter.
-async fn anonymous_nicks(
+/// Searches a sender's messages, of which those up to `boundary` are anonymous. The whole room waits for the search, so it has a
+/// limit, and it ends at the first use of the `wanted` nickname.
+async fn used_nicks(
     sent: RecentMessages<'_>,
     boundary: i64,
     wanted: Option<&String>,
-) -> Result<HashSet<String>, Error> {
-    let mut keys = HashSet::new();
-    let Some((position, message)) = sent.clone().older().await? else {
-        return Ok(keys);
+) -> Result<UsedNicks, Error> {
+    let mut used = UsedNicks::default();
+    let Some((position, newest)) = sent.clone().older().await? else {
+        used.anonymous = Some(HashSet::new());
+        return Ok(used);
     };
-    let known = nick_key_of(&message).filter(|_| position.0 > boundary);
-    if wanted.is_some() && wanted == known.as_ref() {
-        return Ok(keys);
+    if position.0 > boundary {
+        used.public = nick_key_of(&newest);
+    }
+    if wanted.is_some() && wanted == used.public.as_ref() {
+        return Ok(used);
     }
 
+    let mut keys = HashSet::new();
     let mut earlier = sent.before(Position(boundary.saturating_add(1)));
-    for _ in 0..MESSAGES_MAX {
-        let Some((_, message)) = earlier.older().await? else {
-            break;
-        };
-        keys.extend(nick_key_of(&message).filter(|key| Some(key) != known.as_ref()));
+    while let Some((_, message)) = earlier.older().await? {
+        keys.extend(nick_key_of(&message));
+        if wanted.is_some_and(|key| keys.contains(key)) {
+            return Ok(used);
+        }
     }
-    Ok(keys)
+    used.anonymous = earlier.is_complete().then_some(keys);
+    Ok(used)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{EarlierPseudonyms, UsedNicks};
+
+    #[test]
+    fn an_incomplete_search_allows_only_public_and_reserved_nicks() {
+        let earlier = EarlierPseudonyms {
+            session: 1,
+            used: UsedNicks {
+                public: Some("julia".to_owned()),
+                anonymous: None,
+            },
+            reserved: Some("fox".to_owned()),
+        };
+        assert!(earlier.may_include("wolf"));
+        assert!(!earlier.may_include("julia"));
+        assert!(!earlier.may_include("fox"));
+    }
 }

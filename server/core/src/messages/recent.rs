@@ -84,7 +84,7 @@ impl<'a> RecentMessages<'a> {
     }
 
     /// After the end of the search: whether it has seen every message, instead of ending at its limit.
-    pub(super) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         self.is_complete
     }
 
