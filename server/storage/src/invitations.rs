@@ -16,6 +16,7 @@
 //! then has a finished *pause row*, until it is adopted. A link for a given name was not handed to the others, and is never paused.
 
 pub(crate) mod pauses;
+mod resets;
 
 use std::collections::BTreeMap;
 
@@ -330,12 +331,11 @@ pub trait Invitations: Sql {
         self.execute(delete).await.map(drop)
     }
 
-    /// Deletes the password reset links that an account has created for other accounts. A link stays if nobody has logged in to
-    /// its account yet, because it then serves as an invitation.
+    /// Deletes the password reset links that an account has created for other accounts. A link stays if its account is new and
+    /// empty, because it then serves as an invitation.
     async fn invitation_revoke_created_resets(&self, creator: AccountId) -> Result<(), Error> {
-        let sql = "DELETE FROM invitation WHERE creator_account = $1 AND account <> $1 AND kind = 2 AND EXISTS
-                   (SELECT 1 FROM account a WHERE a.id = invitation.account AND coalesce(a.last_login, a.last_at) IS NOT NULL)";
-        self.execute(statement!(sql, creator)).await.map(drop)
+        let delete = resets::revoke_created(self.dialect(), creator);
+        self.execute(delete).await.map(drop)
     }
 
     /// Replaces the creator of an unused invitation. Returns false if there is none. If the inviter has created it, it still passes

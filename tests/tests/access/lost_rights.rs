@@ -127,7 +127,7 @@ async fn console_things(server: &Server, host: &str, hosts: &str) -> Result<Thin
         things.push(("Reset links that she has created", Thing::Link(used)));
         let first = link(&run("invitation-reset", "account=dora@localhost").await?)?;
         things.push((
-            "Her reset links for accounts that have never logged in",
+            "Her reset links for new, empty accounts",
             Thing::Link(first),
         ));
         run("user-add", "account=carl@localhost&password=chosen-by-anna").await?;

@@ -3,8 +3,8 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ApiToken, Cause, ContactPolicy, Creator, Error, InvitationKind, InvitationLimit,
-    InvitationRecord, InvitationTerms, PendingContact, StatusUpdate,
+    ApiToken, Cause, ContactPolicy, Creator, Error, Expect, InvitationKind, InvitationLimit,
+    InvitationRecord, InvitationTerms, PendingContact, RosterItem, StatusUpdate,
 };
 
 use super::*;
@@ -439,9 +439,24 @@ pub async fn a_creators_reset_links_for_used_accounts_are_revoked(bench: &mut Be
     s.account_set_last_logins(&[alice, root], NOW)
         .await
         .unwrap();
+
+    let recipient = account(s, "recipient").await;
+    let commit = commit_of("hello", vec![row(recipient, 0, ALICE, ARCHIVED, NOW)]);
+    s.archive_commit(commit).await.unwrap();
+    let friend = account(s, "friend").await;
+    let contact = RosterItem {
+        jid: ALICE.into(),
+        ..Default::default()
+    };
+    s.roster_put(friend, &contact, Expect::Any, 9)
+        .await
+        .unwrap();
+
     add(s, &reset("by-another", alice)).await;
     for mut link in [
         reset("used", alice),
+        reset("with-message", recipient),
+        reset("with-contact", friend),
         reset("first", newcomer),
         reset("own", root),
         invitation("invitation", alice),
