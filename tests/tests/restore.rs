@@ -27,6 +27,7 @@ use tokio::task::block_in_place;
 use crate::commands::{refused, run};
 use crate::device_passwords::{by_token, create, outcome, revoke, scram, with_token};
 use crate::fast::one_round_trip;
+use crate::pages::act;
 
 const PASSWORD: &str = "first-password";
 const CONFIG: &str = "login = { attempts_per_account = 0, attempts_per_address = 0 }
@@ -151,6 +152,7 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     let (_, token) = with_token(&server, &phone).await?;
     let backup = back_up(&server, "backup").await?;
     revoke(&server, "Phone")?;
+    act(&server, page.ticket()?, "log_out").await?;
     run(&server, "hook remove spy", "").await?;
     server.terminate()?;
     take_away_offline(&server).await?;
@@ -159,6 +161,7 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     let kept = server.directory.join("kept");
     std::fs::rename(file(&server), &kept)?;
     ensure!(!std::fs::read_to_string(&kept)?.contains("phished"));
+    ensure!(std::fs::read_to_string(&kept)?.contains("page-logout"));
     std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
     let wrong = format!("restore {0} --revocations {0}", backup.display());
     refused(&server, &wrong, "not a list of revocations").await?;
@@ -183,6 +186,7 @@ async fn the_data_directory_keeps_people_and_devices_out() -> Result<()> {
     check_taken_away(&server).await?;
     assert_eq!(scram(&server, Hash::Sha1, &phone).await?, "not-authorized");
     assert_eq!(scram(&server, Hash::Sha1, &laptop).await?, "success");
+    ensure!(!act(&server, page.ticket()?, "show").await?.is_ok());
     assert_ne!(outcome(&by_token(&server, &token, "").await?.1), "success");
 
     // A later start does not undo what an administrator has decided since.

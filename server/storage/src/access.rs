@@ -3,9 +3,14 @@
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
+use crate::revocations::record_logout;
 use crate::sql::{Row, Sql, Transaction, statement};
 use crate::values::{joined, split};
 use crate::{AccountId, Error, Timestamp};
+
+/// Ends the console session `$1`, which expires at `$2`.
+pub(crate) const ADD_LOGOUT: &str =
+    "INSERT INTO console_logout (session, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING";
 
 /// Who created a hook, a component, an invitation or a password reset link. Names can be reused, so the right of an administrator
 /// is tied to the id of their account or API token.
@@ -228,7 +233,14 @@ pub trait AdminAccess: Sql {
         session: &str,
         expires_at: Timestamp,
         now: Timestamp,
-    ) -> Result<(), Error>;
+    ) -> Result<(), Error> {
+        let statements = [
+            statement!("DELETE FROM console_logout WHERE expires_at < $1", now),
+            statement!(ADD_LOGOUT, session, expires_at),
+            record_logout(self.dialect(), session, expires_at),
+        ];
+        self.transact(Transaction::of(statements)).await.map(drop)
+    }
 
     /// Whether a console session has been ended.
     async fn logout_exists(&self, session: &str) -> Result<bool, Error> {

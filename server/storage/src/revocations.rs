@@ -2,8 +2,8 @@
 //!
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
-//! except for the subjects `meta`, `host`, `message`, `chat`, `cleared`, `viewers`, `autojoin` and `trust`, those of deleted
-//! files, details and pubsub content, and changes of roster groups. `subjects.rs` lists them all.
+//! except for the subjects `meta`, `logout`, `host`, `message`, `chat`, `cleared`, `viewers`, `autojoin` and `trust`, those of
+//! deleted files, details and pubsub content, and changes of roster groups. `subjects.rs` lists them all.
 
 mod access;
 mod accounts;
@@ -45,6 +45,7 @@ pub(crate) use self::roster_groups::GroupChanges;
 pub use self::subjects::RevocationKind;
 use self::subjects::Subject;
 pub(crate) use self::viewers::record_viewers;
+use crate::access::ADD_LOGOUT;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
 use crate::{AccountId, Cause, Error, Timestamp, short_digest};
@@ -255,7 +256,9 @@ pub trait Revocations: Sql {
             Some(Subject::Content(..) | Subject::Detail(_) | Subject::ErasedHost) => {
                 Some(Access::Destroyed)
             }
-            Some(Subject::Cleared(..) | Subject::VCardField(..)) => Some(Access::Nothing),
+            Some(Subject::Cleared(..) | Subject::VCardField(..) | Subject::Logout(..)) => {
+                Some(Access::Nothing)
+            }
             Some(Subject::Message(owner, pos)) => {
                 Some(messages::read_message(self, owner, pos).await?)
             }
@@ -403,6 +406,12 @@ fn record(dialect: Dialect, subjects: &str) -> String {
     )
 }
 
+/// The statement that records the end of a console session.
+pub(crate) fn record_logout(dialect: Dialect, session: &str, expires_at: Timestamp) -> Statement {
+    let sql = record(dialect, "SELECT CAST($1 AS text) AS subject");
+    statement!(sql, format!("logout {session} {}", expires_at.0))
+}
+
 /// This replaces the time that the triggers have set, which would hide a later revocation that only another member knows.
 fn set_time(revocation: &Revocation) -> Statement {
     let sql = "INSERT INTO revocation (subject, at) VALUES ($1, $2) ON CONFLICT (subject) DO UPDATE SET at = $2";
@@ -463,6 +472,7 @@ impl Plan {
             (Some(Subject::Token(id)), Access::Nothing) => {
                 plan.revoke_token(id, token_name(sql, id).await?);
             }
+            (Some(Subject::Logout(id, expiry)), Access::Nothing) => plan.end_session(id, expiry),
             (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
                 plan.revoke_jwts(key, until, salt);
             }
@@ -525,6 +535,10 @@ impl Plan {
     fn revoke_token(&mut self, id: &str, name: Option<String>) {
         self.add(statement!("DELETE FROM api_token WHERE id = $1", id));
         self.revoked.extend(name.map(Revoked::ApiToken));
+    }
+
+    fn end_session(&mut self, id: &str, expires_at: Timestamp) {
+        self.add(statement!(ADD_LOGOUT, id, expires_at));
     }
 
     fn revoke_jwts(&mut self, key: &str, until: &[u8], salt: &[u8]) {

@@ -1,4 +1,4 @@
-//! API tokens and console logouts on PostgreSQL.
+//! API tokens on PostgreSQL.
 
 use async_trait::async_trait;
 
@@ -7,7 +7,7 @@ use crate::access::{
     NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
 };
 use crate::values::joined;
-use crate::{AdminAccess, ApiToken, Error, Timestamp};
+use crate::{AdminAccess, ApiToken, Error};
 
 #[async_trait]
 impl AdminAccess for Postgres {
@@ -44,20 +44,5 @@ impl AdminAccess for Postgres {
             .await?;
         let tokens = self.write(sqlx::query(REVOKE_TOKENS).bind(&jid)).await?;
         tokens.iter().map(|row| get(row, 0)).collect()
-    }
-
-    async fn logout_add(
-        &self,
-        session: &str,
-        expires_at: Timestamp,
-        now: Timestamp,
-    ) -> Result<(), Error> {
-        let sql = "WITH expired AS (DELETE FROM console_logout WHERE expires_at < $3)
-                   INSERT INTO console_logout (session, expires_at) VALUES ($1, $2) ON CONFLICT DO NOTHING";
-        let statement = sqlx::query(sql)
-            .bind(session)
-            .bind(expires_at.0)
-            .bind(now.0);
-        self.write(statement).await.map(drop)
     }
 }

@@ -13,7 +13,7 @@ use crate::Timestamp;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token or the link is revoked, the link is used up, the file is deleted, or the block list's account is gone.
+    /// The API token, console session or link has ended, the file is deleted, or the block list's account is gone.
     Nothing,
     /// How often a link can be used after its next use.
     ExtraUses(u32),

@@ -3,7 +3,8 @@
 //! | Subject | Stands for |
 //! |---|---|
 //! | `account ACCOUNT`, `token ID` | An account's logins, and an API token |
-//! | `meta KEY` | The time up to which an account's JWTs are revoked, or a mark of a name or of a declared account or room |
+//! | `meta KEY` | The time up to which an account's JWTs or page logins are revoked, or a mark of a name or of a declaration |
+//! | `logout SESSION EXPIRY` | A console session that has been ended |
 //! | `links ACCOUNT`, `link ID` | An account's links, and a link that was used or has no account |
 //! | `list KEY` | The hooks, the components, or the stored hosts with their administrators and options |
 //! | `host DIGEST` | The erasure of a host |
@@ -34,7 +35,7 @@ use super::policies::Holder;
 use super::rooms::Member;
 use super::viewers::Shown;
 use super::{COMPONENTS_KEY, HOOKS_KEY, Stamp};
-use crate::{HOSTS_VERSION_KEY, PosRange, Position};
+use crate::{HOSTS_VERSION_KEY, PosRange, Position, Timestamp};
 
 /// The kinds of subjects. Each has its own limit, so that the frequent ones cannot displace the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +76,8 @@ impl RevocationKind {
 pub(super) enum Subject<'a> {
     Account(Stamp),
     Token(&'a str),
+    /// A console session, and its expiry.
+    Logout(&'a str, Timestamp),
     Meta(&'a str),
     Link(&'a str),
     List(List),
@@ -111,6 +114,7 @@ impl Subject<'_> {
         Some(match Vec::from_iter(text.split(' '))[..] {
             ["account", id, at] => Subject::Account(stamp(id, at)?),
             ["token", id] => Subject::Token(id),
+            ["logout", id, expiry] => Subject::Logout(id, Timestamp(expiry.parse().ok()?)),
             ["link", id] => Subject::Link(id),
             ["links", id, at] => Subject::List(List::Links(stamp(id, at)?)),
             ["groups", id, at] => Subject::List(List::Groups(stamp(id, at)?)),

@@ -1,4 +1,4 @@
-//! API tokens and console logouts on SQLite.
+//! API tokens on SQLite.
 
 use async_trait::async_trait;
 use rusqlite::params;
@@ -8,7 +8,7 @@ use crate::access::{
     NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
 };
 use crate::values::joined;
-use crate::{AdminAccess, ApiToken, Error, Timestamp};
+use crate::{AdminAccess, ApiToken, Error};
 
 #[async_trait]
 impl AdminAccess for Sqlite {
@@ -44,21 +44,6 @@ impl AdminAccess for Sqlite {
                 params![format!(" {jid}").into_bytes()],
             )?;
             all(connection, REVOKE_TOKENS, [jid], |row| row.get(0))
-        })
-        .await
-    }
-
-    async fn logout_add(
-        &self,
-        session: &str,
-        expires_at: Timestamp,
-        now: Timestamp,
-    ) -> Result<(), Error> {
-        let session = session.to_owned();
-        self.write(move |connection| {
-            execute(connection, "DELETE FROM console_logout WHERE expires_at < ?1", [now.0])?;
-            let sql = "INSERT INTO console_logout (session, expires_at) VALUES (?1, ?2) ON CONFLICT DO NOTHING";
-            execute(connection, sql, params![session, expires_at.0]).map(drop)
         })
         .await
     }

@@ -188,7 +188,10 @@ impl<'a> Mark<'a> {
     pub async fn set_at(self, storage: &dyn Storage, at: Timestamp) -> Result<(), Error> {
         let key = self.key(&own_salt(storage).await?);
         storage.meta_set(&key, &at.0.to_be_bytes()).await?;
-        if matches!(self, Mark::TokensRevoked(_) | Mark::Taken(_)) {
+        if matches!(
+            self,
+            Mark::TokensRevoked(_) | Mark::LoggedOut(_) | Mark::Taken(_)
+        ) {
             storage.revocation_of_jwts(&key).await?;
         }
         Ok(())

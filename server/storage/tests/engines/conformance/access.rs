@@ -2,7 +2,9 @@
 //!
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
-use eider_storage::{ApiToken, AuditEntry, Cause, Error, InvitationLimit, InvitationRecord};
+use eider_storage::{
+    ApiToken, AuditEntry, Cause, Error, InvitationLimit, InvitationRecord, Revocation,
+};
 
 use super::*;
 
@@ -126,6 +128,18 @@ pub async fn logouts_stay_until_their_session_expires(bench: &mut Bench) {
     assert!(s.logout_exists("a").await.unwrap() && !s.logout_exists("b").await.unwrap());
     s.logout_add("b", at_second(9), at_second(6)).await.unwrap();
     assert!(!s.logout_exists("a").await.unwrap() && s.logout_exists("b").await.unwrap());
+
+    // The database now lacks the first logout, like one that was restored. Its revocation brings it back.
+    let mut times = s.revocation_times(None).await.unwrap().into_iter();
+    let (subject, at) = times.find(|one| one.0.starts_with("logout a ")).unwrap();
+    let access = s.revocation_access(&subject).await.unwrap().unwrap();
+    let lost = Revocation {
+        subject,
+        at,
+        access,
+    };
+    s.revocation_apply(&lost, Cause::Consequence).await.unwrap();
+    assert!(s.logout_exists("a").await.unwrap());
 }
 
 /// `audit_list` and `audit_sweep` apply to the ids below the given one. `audit_drop` deletes the oldest entries of a share.
