@@ -95,8 +95,7 @@ admin:
 ingress:
   enabled: false
   className: ""
-  # These override the chart's own, which turn off the access log of ingress-nginx and Traefik because some paths are secrets.
-  # For Traefik before 3.3, set traefik.ingress.kubernetes.io/router.observability.accesslogs to "".
+  # These override the chart's own, which turns off the access log of ingress-nginx because some paths are secrets.
   annotations: {}
   # The Secret with the certificate for the route's hosts.
   tlsSecret: ""

@@ -7,7 +7,6 @@
 {{- /* Only Eider's own paths, so that a website can use the same host name. */ -}}
 {{- $paths := list "/ws" "/bosh" "/chat" "/files" "/invite" "/account" "/http-bind" "/xmpp-websocket" "/.well-known/host-meta" "/.well-known/host-meta.json" -}}
 {{- $paths = concat $paths (.Values.route.extraPaths | default list) | uniq -}}
-{{- $traefikAccessLog := "traefik.ingress.kubernetes.io/router.observability.accesslogs" -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,12 +26,8 @@ metadata:
   name: {{ $name }}
   labels:
     {{- include "eider.labels" . | nindent 4 }}
-  {{- /* The paths of invitations, reset links and files are secrets. */}}
-  {{- $annotations := dict "nginx.ingress.kubernetes.io/enable-access-log" "false" -}}
-  {{- $_ := set $annotations $traefikAccessLog "false" -}}
-  {{- range $key, $value := .Values.ingress.annotations }}{{ $_ = set $annotations $key $value }}{{ end -}}
-  {{- /* Traefik before 3.3 ignores an Ingress with this annotation, so an empty value removes it. */ -}}
-  {{- if not (get $annotations $traefikAccessLog) }}{{ $_ = unset $annotations $traefikAccessLog }}{{ end }}
+  {{- /* The paths of invitations, reset links and files are secrets, and ingress-nginx logs paths by default. */}}
+  {{- $annotations := merge (dict) .Values.ingress.annotations (dict "nginx.ingress.kubernetes.io/enable-access-log" "false") }}
   annotations:
     {{- toYaml $annotations | nindent 4 }}
 spec:

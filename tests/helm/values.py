@@ -56,15 +56,15 @@ def dry_run(*arguments: str) -> str:
 
 def check_access_logs() -> None:
     nginx = "nginx.ingress.kubernetes.io/enable-access-log"
-    traefik = "traefik.ingress.kubernetes.io/router.observability.accesslogs"
+    other = "nginx.ingress.kubernetes.io/proxy-body-size"
 
     def annotations(given: dict[str, str]) -> dict[str, str]:
         values = {"ingress": {"enabled": True, "annotations": given}, "route": {"proxyNetworks": ["10.0.0.0/8"]}}
         rendered = run("helm", "template", "eider", CHART, *LEAST, "--values=-", said=json.dumps(values))
         return dict(re.findall(r'(\S+\.ingress\.kubernetes\.io/\S+): "(.*)"', rendered))
 
-    assert annotations({}) == {nginx: "false", traefik: "false"}
-    assert annotations({nginx: "true", traefik: ""}) == {nginx: "true"}
+    assert annotations({other: "0"}) == {nginx: "false", other: "0"}
+    assert annotations({nginx: "true"}) == {nginx: "true"}
 
 
 def check_moved_listeners() -> None:
