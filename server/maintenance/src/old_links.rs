@@ -1,6 +1,6 @@
 //! Closes the invitation links by which a member who was disabled or banned before 0.7.0 could return with a new account.
 //!
-//! Those releases changed no link. They stored when an account was disabled, but no time for a ban. Repeating a step does no harm.
+//! Those releases changed no link. They stored when an account was disabled, but not a ban's time. Repeating a step does no harm.
 
 use eider_core::account::changes::{Account, Mark};
 use eider_storage::{AccountFilter, DisabledBy, Error, KnownLinks, Storage, Timestamp};
