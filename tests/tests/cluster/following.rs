@@ -183,15 +183,11 @@ async fn a_departure_during_a_crash_is_not_answered_like_a_removal() -> Result<(
     cluster.members[EDGE]
         .add_accounts(&users[1..], PASSWORD)
         .await?;
-    let creation = format!("room create {ROOM} --owner {}@localhost", users[0]);
+    let creation = format!(
+        "room create {ROOM} membersonly=0 --owner {}@localhost",
+        users[0]
+    );
     super::command(&cluster.members[EDGE], &creation, "").await?;
-    // The members need a moment to learn each other's versions.
-    let opening = format!("room set {ROOM} membersonly=0");
-    until("the room is opened", async || {
-        let opened = super::command(&cluster.members[EDGE], &opening, "").await;
-        Ok(opened.is_ok())
-    })
-    .await?;
     let mut clients = Vec::new();
     for user in &users {
         let mut client = forwarded(&cluster, user, Transport::Starttls, true).await?;
