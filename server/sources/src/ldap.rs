@@ -141,9 +141,10 @@ impl Directory {
         }
         let text = |attribute: &str| values(&entry, attribute).first().cloned();
         let photo = |attribute: &str| binary(&entry, attribute).map(<[u8]>::to_vec);
+        let text_or_empty = |attribute: &str| text(attribute).unwrap_or_default();
         let details = Details {
-            email: settings.mail_attribute.as_deref().and_then(text),
-            phone: settings.phone_attribute.as_deref().and_then(text),
+            email: settings.mail_attribute.as_deref().map(text_or_empty),
+            phone: settings.phone_attribute.as_deref().map(text_or_empty),
             photo: settings.photo_attribute.as_deref().and_then(photo),
         };
         let person = Person {

@@ -97,8 +97,11 @@ pub struct Person {
 /// The parts of a profile that are read only if the configuration names them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Details {
+    /// `None` if the source is not configured to supply it, so that an administrator can. Empty if the person has none there.
     pub email: Option<String>,
+    /// The same applies as to `email`.
     pub phone: Option<String>,
+    /// Only a source supplies a photo, and no command removes it. So `None` removes it in both cases.
     pub photo: Option<Vec<u8>>,
 }
 

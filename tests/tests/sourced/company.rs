@@ -125,6 +125,8 @@ async fn colleagues_are_found_by_their_current_names_before_their_first_login() 
     .await?;
     ensure!(card.contains(photo) && !card.contains("555 0100"), "{card}");
 
+    // The directory replaces only the fields that it is configured to supply.
+    server.json_rows(&["user", "profile", "s1002@localhost", "--phone=555 0199"])?;
     slapd.set("s1002", "mail", None)?;
     slapd.set("s1002", "cn", Some("Bert Lind"))?;
     let found = until_answer(
@@ -136,6 +138,8 @@ async fn colleagues_are_found_by_their_current_names_before_their_first_login() 
     )
     .await?;
     ensure!(!found.contains("bert@example.org"), "{found}");
+    let card = until_answer(&mut anna, "get", "s1002@localhost", VCARD, "555 0199").await?;
+    ensure!(!card.contains("bert@example.org"), "{card}");
     Ok(())
 }
 

@@ -55,9 +55,10 @@ pub fn person(settings: &OidcSettings, claims: &Value) -> Result<Person, Rejecte
     shared.dedup();
     shared.truncate(GROUPS_MAX);
     let text = |name: &str| claim(claims, name).as_str().map(str::to_owned);
+    let text_or_empty = |name: &str| text(name).unwrap_or_default();
     let details = Details {
-        email: settings.mail_claim.as_deref().and_then(text),
-        phone: settings.phone_claim.as_deref().and_then(text),
+        email: settings.mail_claim.as_deref().map(text_or_empty),
+        phone: settings.phone_claim.as_deref().map(text_or_empty),
         photo: None,
     };
     Ok(Person {

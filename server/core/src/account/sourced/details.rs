@@ -5,7 +5,7 @@ use eider_storage::{AccountId, Error};
 use eider_xmpp::jid::BareJid;
 
 use super::{SourcedAccounts, admins};
-use crate::account::user_search;
+use crate::account::{profile, user_search};
 use crate::peers::FeatureLevel;
 
 impl SourcedAccounts {
@@ -45,8 +45,12 @@ impl SourcedAccounts {
                 photo,
             }) = person.details.as_deref().cloned()
             {
-                (new.email, new.phone, new.photo) = (email, phone, photo);
+                new.email = email.or(new.email);
+                new.phone = phone.or(new.phone);
+                new.photo = photo;
             }
+            // This removes the fields that are empty in the source.
+            let new = profile::cleaned(new);
             if new != old {
                 self.changes.set_profile(account, id, new).await?;
             }
