@@ -14,7 +14,6 @@
 pub mod contacts;
 pub mod group_cache;
 pub mod legacy_shared_items;
-mod overflow;
 pub(crate) mod pushes;
 pub mod shared_groups;
 pub(crate) mod subscription;
@@ -41,7 +40,6 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 use crate::peers::{Peers, messages};
 use crate::roster::contacts::{Contacts, state_of};
 use crate::roster::group_cache::GroupCache;
-use crate::roster::overflow::Overflow;
 use crate::roster::pushes::{interim, item_element, push, removed, shared_push};
 use crate::roster::shared_groups::{View, keep_own_part, merged_item, merged_roster, union};
 use crate::roster::subscription::{
@@ -136,7 +134,6 @@ pub struct Removal {
 pub struct Rosters {
     /// The shared groups, whose contacts are added to the stored ones.
     pub groups: GroupCache,
-    pub(crate) overflow: Overflow,
     storage: Arc<dyn Storage>,
     hasher: RandomState,
     locks: Box<[Arc<Mutex<()>>]>,
@@ -179,7 +176,6 @@ impl Rosters {
         let by_contacts = ContactsWeighter { weight_cap };
         Rosters {
             groups: GroupCache::new(peers.clone()),
-            overflow: Overflow::default(),
             storage,
             hasher: RandomState::new(),
             locks,
@@ -476,6 +472,10 @@ impl Rosters {
         now: Timestamp,
         limits: Limits,
     ) -> Result<(Inbound, Option<Element>), Error> {
+        if request == Request::Unsubscribe {
+            self.drop_waiting(account, contact).await?;
+        }
+
         for _ in 0..ATTEMPTS {
             let (item, before) = self.read(account, contact).await?;
             let decision = subscription::inbound(before, request);
@@ -501,17 +501,31 @@ impl Rosters {
                     };
                     let put = self.storage.pending_put(account, &request, limits.pending);
                     if !put.await? {
-                        self.overflow.add(account, contact, &request.stanza);
+                        self.storage.waiting_request_add(account, &request).await?;
                         return Err(Error::TooManyRequests);
                     }
                 }
             }
-            if matches!(request, Request::Subscribe | Request::Unsubscribe) {
-                self.overflow.remove(account, contact);
+            // The request is stored by now, so an error must not keep it from the user's sessions.
+            if request == Request::Subscribe
+                && let Err(error) = self.drop_waiting(account, contact).await
+            {
+                tracing::warn!(%contact, %error, "a subscription request may be delivered twice");
             }
             return Ok((decision, pushed.filter(|_| decision.push)));
         }
         Err(Error::Busy)
+    }
+
+    /// Deletes the contact's request if it waits for a place among the pending ones.
+    pub(crate) async fn drop_waiting(
+        &self,
+        account: AccountId,
+        contact: &BareJid,
+    ) -> Result<(), eider_storage::Error> {
+        self.storage
+            .waiting_request_remove(account, contact.as_str())
+            .await
     }
 
     /// Stores the change from `before` to `next`, and returns its roster push if the item changed. The outer `None` means that a
@@ -662,13 +676,11 @@ impl Rosters {
     /// Invalidates the cached contacts on this member, except for the accounts for which `is_current` returns true.
     pub fn forget_except(&self, is_current: impl Fn(AccountId) -> bool) {
         self.contacts.retain(|account, _| is_current(*account));
-        self.overflow.retain(is_current);
     }
 
     /// Invalidates all cached contacts on this member.
     pub fn forget_all(&self) {
         self.contacts.clear();
-        self.overflow.retain(|_| false);
         self.groups.all_changed();
     }
 

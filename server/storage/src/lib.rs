@@ -80,6 +80,7 @@ mod turn_time;
 mod uploads;
 mod user_search;
 mod values;
+mod waiting_requests;
 mod words;
 
 use std::sync::Arc;
@@ -201,6 +202,7 @@ pub use uploads::{
 };
 pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};
+pub use waiting_requests::WaitingRequests;
 pub use words::is_unspaced;
 
 /// All database operations, behind one handle.
@@ -219,6 +221,7 @@ pub trait Storage:
     + Conversations
     + DeletedMessages
     + DestroyedRooms
+    + WaitingRequests
     + Erasures
     + HookEvents
     + Idempotency

@@ -475,7 +475,12 @@ impl Presence {
         cache: Option<&CachedAccount>,
     ) {
         let has_requests = cache.is_some_and(|cached| cached.pending_requests > 0);
-        if !has_requests || self.try_send_requests(to).await.is_ok() {
+        if !has_requests {
+            return;
+        }
+        if self.try_send_requests(to).await.is_ok() {
+            // A place can be free after a crash, or because the limit was raised.
+            self.repeat_overflow(&to.bare);
             return;
         }
 

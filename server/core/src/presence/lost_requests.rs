@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use eider_base::slots::Slots;
 use eider_base::{retry, tasks};
+use eider_config::Config;
 use eider_storage::{AccountId, Error, Timestamp};
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::payload::privacy::Traffic;
@@ -62,9 +63,6 @@ impl Repeated {
 impl Presence {
     /// Passes on the requests that have waited for a place among the account's pending ones, for as long as they fit.
     pub(super) fn repeat_overflow(self: &Arc<Self>, account: &BareJid) {
-        if self.rosters.overflow.is_empty() {
-            return;
-        }
         let (this, account) = (self.clone(), account.clone());
         tasks::spawn(async move {
             if let Err(error) = this.try_repeat_overflow(&account).await {
@@ -74,16 +72,19 @@ impl Presence {
     }
 
     async fn try_repeat_overflow(self: &Arc<Self>, account: &BareJid) -> Result<(), Error> {
-        let Some(id) = self.cache.load(account).await?.map(|cached| cached.id) else {
-            return Ok(());
-        };
-        let overflow = &self.rosters.overflow;
-        if overflow.oldest(id).is_none() {
+        let (host, localpart) = (account.domain(), account.localpart().unwrap_or_default());
+        let oldest = self.storage.waiting_request_oldest(host, localpart).await?;
+        if oldest.is_none() {
             return Ok(());
         }
 
         let _turn = self.repeated.overflow_turn.lock().await;
-        while let Some((from, stanza)) = overflow.oldest(id) {
+        let mut passed: Option<String> = None;
+        while let Some(waiting) = self.storage.waiting_request_oldest(host, localpart).await? {
+            // If it is still the oldest, another request has taken the place.
+            if passed.as_ref() == Some(&waiting.from) {
+                break;
+            }
             let config = self.config.borrow().clone();
             let Ok(_guard) = self.sessions.peers.enter(&account.to_jid()) else {
                 break;
@@ -96,26 +97,37 @@ impl Presence {
                 break;
             }
 
-            // Meanwhile its sender may have withdrawn it, or the operator may have blocked her server.
-            let is_valid = if config.host(from.domain()).is_some() {
-                self.awaits_approval(&from, account).await?
-            } else {
-                !(self.remote_domains).keeps_out(&from.to_jid(), &account.to_jid())
-            };
-            if is_valid && let Ok(stanza) = Stanza::parse_stored(stanza) {
+            let sender = BareJid::parse(&waiting.from).ok();
+            if let Some(from) = sender
+                && self.is_still_valid(&config, &from, account).await?
+                && let Ok(stanza) = Stanza::parse_stored(waiting.stanza)
+            {
                 let request = Request::Subscribe;
                 let passing = self.arrived_request(&config, &from, account, request, &stanza);
-                // If it is still the oldest, another request has taken the place.
-                if passing.await.is_err()
-                    || overflow.oldest(id).is_some_and(|(next, _)| next == from)
-                {
+                if passing.await.is_err() {
                     break;
                 }
             } else {
-                overflow.remove(id, &from);
+                self.storage
+                    .waiting_request_remove(recipient.id, &waiting.from)
+                    .await?;
             }
+            passed = Some(waiting.from);
         }
         Ok(())
+    }
+
+    /// While a request waits, its sender may withdraw it, or the operator may block her server.
+    async fn is_still_valid(
+        &self,
+        config: &Config,
+        from: &BareJid,
+        to: &BareJid,
+    ) -> Result<bool, Error> {
+        if config.host(from.domain()).is_some() {
+            return self.awaits_approval(from, to).await;
+        }
+        Ok(!self.remote_domains.keeps_out(&from.to_jid(), &to.to_jid()))
     }
 
     /// RFC 6121 §3.1.2: repeats the unanswered requests of an account that has come online. It runs in the background, so that the

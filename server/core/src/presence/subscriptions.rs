@@ -408,14 +408,14 @@ impl Presence {
             &from.to_jid(),
             PrivacyList::At(&self.sessions, &own, Traffic::Other),
         ) {
-            self.rosters.overflow.remove(cache.id, from);
+            self.rosters.drop_waiting(cache.id, from).await?;
             return Ok(None);
         }
         // A request with a valid token from the recipient's invitation (XEP-0379) is approved in the background instead.
         if request == Request::Subscribe
             && self.use_token(config, from, to, cache.id, stanza).await?
         {
-            self.rosters.overflow.remove(cache.id, from);
+            self.rosters.drop_waiting(cache.id, from).await?;
             return Ok(None);
         }
         let limits = roster_limits(config);
@@ -434,7 +434,7 @@ impl Presence {
         self.push.end_request(pending_push, is_new);
         let (decision, pushed) = match applied {
             Ok(applied) => applied,
-            // An error would reveal that the account exists. The request is repeated instead (`lost_requests.rs`).
+            // An error would reveal that the account exists. The request waits instead (`lost_requests.rs`).
             Err(crate::roster::Error::TooManyRequests) => {
                 self.metrics.refused("pending_requests");
                 let error = "it has reached limits.pending_requests";

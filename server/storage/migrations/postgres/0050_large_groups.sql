@@ -1,3 +1,4 @@
+-- first: LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE invitation IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room IN SHARE MODE;
@@ -159,3 +160,12 @@ CREATE TABLE destroyed_room (
     until bigint NOT NULL
 );
 INSERT INTO destroyed_room (room, service, until) SELECT name || '@' || service, service, until FROM room_gone;
+
+-- The subscription requests that wait for a place in `pending_request`.
+CREATE TABLE waiting_request (
+    account bigint NOT NULL REFERENCES account (id) ON DELETE CASCADE,
+    sender text COLLATE "C" NOT NULL,
+    stanza bytea NOT NULL,
+    at bigint NOT NULL,
+    PRIMARY KEY (account, sender)
+);

@@ -33,3 +33,12 @@ CREATE TABLE destroyed_room (
     until INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 INSERT INTO destroyed_room (room, service, until) SELECT name || '@' || service, service, until FROM room_gone;
+
+-- The subscription requests that wait for a place in `pending_request`.
+CREATE TABLE waiting_request (
+    account INTEGER NOT NULL REFERENCES account (id) ON DELETE CASCADE,
+    sender TEXT NOT NULL,
+    stanza BLOB NOT NULL,
+    at INTEGER NOT NULL,
+    PRIMARY KEY (account, sender)
+) STRICT, WITHOUT ROWID;

@@ -268,6 +268,20 @@ pub const TABLES: &[Table] = &[
             ("at", Integer),
         ],
     },
+    // Those that did not fit into `limits.pending_requests`.
+    Table {
+        name: "waiting_request",
+        key: 2,
+        account: &[Removed(Id("account")), Erased(Address("sender"))],
+        host: WithOwner,
+        export: No(WAITING),
+        columns: &[
+            ("account", Integer),
+            ("sender", Text),
+            ("stanza", Bytes),
+            ("at", Integer),
+        ],
+    },
     admin::API_TOKEN,
     admin::REVOCATION,
     admin::CONSOLE_LOGOUT,

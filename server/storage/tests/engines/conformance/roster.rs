@@ -190,4 +190,20 @@ pub async fn pending_requests(bench: &mut Bench) {
             .await
             .unwrap()
     );
+
+    // Two of these reach the limit for waiting requests. A repeated one keeps its place.
+    for (from, n) in [("z@x", 1), ("z@x", 3), ("y@x", 2), ("x@x", 4)] {
+        let large = PendingRequest {
+            stanza: Bytes::from(vec![0; 256 * 1024]),
+            ..request(from, n)
+        };
+        s.waiting_request_add(alice, &large).await.unwrap();
+    }
+    for from in ["z@x", "y@x"] {
+        let oldest = s.waiting_request_oldest("example.org", "alice").await;
+        assert_eq!(oldest.unwrap().unwrap().from, from);
+        s.waiting_request_remove(alice, from).await.unwrap();
+    }
+    let oldest = s.waiting_request_oldest("example.org", "alice").await;
+    assert!(oldest.unwrap().is_none());
 }

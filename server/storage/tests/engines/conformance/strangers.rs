@@ -173,6 +173,7 @@ async fn create_alice(s: &Arc<dyn Storage>) -> AccountId {
         .await
         .unwrap();
     s.pending_put(alice, &request(bob), 9).await.unwrap();
+    s.waiting_request_add(alice, &request(bob)).await.unwrap();
     s.blocking_add(alice, &["x@example.org".into()], 9)
         .await
         .unwrap();
@@ -369,6 +370,16 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
         "pending_put",
         s.pending_put(eve, &request(bob), 9).await.unwrap(),
     );
+
+    let oldest = |localpart: &'static str| s.waiting_request_oldest("example.org", localpart);
+    let own = oldest("eve").await.unwrap();
+    coverage.check("waiting_request_oldest", own.is_none());
+    s.waiting_request_add(eve, &request(bob)).await.unwrap();
+    let own = oldest("eve").await.unwrap();
+    coverage.check("waiting_request_add", own.is_some());
+    s.waiting_request_remove(eve, bob).await.unwrap();
+    let alices = oldest("alice").await.unwrap();
+    coverage.check("waiting_request_remove", alices.is_some());
 }
 
 async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {

@@ -1,0 +1,61 @@
+//! The subscription requests that did not fit into `limits.pending_requests`, until their recipient answers another one.
+//!
+//! Their senders cannot be told, because an error would reveal that the account exists. They have their own table, because every
+//! reader of `pending_request` treats a row as a request that the user has been shown.
+
+use async_trait::async_trait;
+
+use crate::sql::{Sql, statement};
+use crate::{AccountId, Error, PendingRequest, Timestamp};
+
+/// The limit for one account, which is enough for about 3,000 plain requests.
+const BYTES_MAX: i64 = 512 * 1024;
+
+#[async_trait]
+pub trait WaitingRequests: Sql {
+    /// Stores a request, unless one from this sender waits already or the account has reached the limit.
+    async fn waiting_request_add(
+        &self,
+        account: AccountId,
+        request: &PendingRequest,
+    ) -> Result<(), Error> {
+        let sql = "INSERT INTO waiting_request (account, sender, stanza, at) SELECT id, $2, $3, $4 FROM account
+                   WHERE id = $1 AND (SELECT coalesce(sum(length(stanza)), 0) FROM waiting_request WHERE account = $1) < $5
+                   ON CONFLICT DO NOTHING";
+        let stanza = request.stanza.to_vec();
+        let insert = statement!(sql, account, request.from, stanza, request.at, BYTES_MAX);
+        self.execute(insert).await.map(drop)
+    }
+
+    /// The request that has waited longest. It takes the address, so that the account need not be loaded if there is none.
+    async fn waiting_request_oldest(
+        &self,
+        host: &str,
+        localpart: &str,
+    ) -> Result<Option<PendingRequest>, Error> {
+        let sql = "SELECT sender, stanza, at FROM waiting_request
+                   WHERE account = (SELECT id FROM account WHERE host = $1 AND localpart = $2) ORDER BY at, sender LIMIT 1";
+        let rows = self.select(statement!(sql, host, localpart)).await?;
+        rows.first(|row| {
+            Ok(PendingRequest {
+                from: row.get(0)?,
+                stanza: row.get::<Vec<u8>>(1)?.into(),
+                at: Timestamp(row.get(2)?),
+            })
+        })
+    }
+
+    /// Deletes the request from this sender. There is rarely one, so it reads first and usually needs no commit.
+    async fn waiting_request_remove(&self, account: AccountId, from: &str) -> Result<(), Error> {
+        let sql = "SELECT 1 FROM waiting_request WHERE account = $1 AND sender = $2";
+        let found = self.select(statement!(sql, account, from)).await?;
+        if found.is_empty() {
+            return Ok(());
+        }
+
+        let sql = "DELETE FROM waiting_request WHERE account = $1 AND sender = $2";
+        self.execute(statement!(sql, account, from)).await.map(drop)
+    }
+}
+
+impl<T: Sql> WaitingRequests for T {}
