@@ -51,12 +51,7 @@ pub fn read(source: &Source, sink: &mut dyn Sink) -> Result<(), Error> {
         .iter()
         .map(|held| table_of(held.0))
         .collect();
-    first.extend([
-        "ofproperty",
-        "ofuser",
-        "ofmucconversationlog",
-        "ofmucmember",
-    ]);
+    first.extend(["ofproperty", "ofmucconversationlog", "ofmucmember"]);
     let tables = reader.pass(&dump, &first, Reader::collect)?;
     reader.prepare(&tables)?;
     let mut seen = BTreeSet::new();

@@ -6,7 +6,7 @@
 
 use eider_xmpp::{Element, ns};
 
-use super::{Failure, Outcome, Reader, non_empty, optional, parse, standalone, time};
+use super::{Failure, Outcome, Reader, non_empty, optional, parse, standalone, tables, time};
 use crate::dump::Row;
 use crate::record::{Account, Keys, Kind, Record};
 use crate::values;
@@ -90,6 +90,22 @@ impl Reader<'_> {
             self.warn(
                 "user properties other than name.visible and email.visible are not imported",
             )?;
+        }
+        Ok(())
+    }
+
+    /// Reads a row of `ofUserFlag`. A locked-out user from LDAP has no row in `ofUser`, and would otherwise get an enabled
+    /// account from `Staging::add_missing_accounts` or at her first login.
+    pub(super) fn user_flag(&mut self, row: &Row) -> Outcome {
+        tables::check_only(self, row)?;
+        let owner = self.user(row)?;
+        let is_external = self.held_values("ofuser", &owner.name)?.is_empty();
+        if is_external && row.text("name")? == "lockout" && self.is_locked_out(&owner.name)? {
+            let account = Account {
+                disabled: true,
+                ..Account::default()
+            };
+            self.emit(&owner, Record::Account(account))?;
         }
         Ok(())
     }

@@ -10,10 +10,13 @@ use std::collections::BTreeMap;
 use eider_xmpp::ns;
 
 use super::{Failure, Outcome, Reader, non_empty, optional, parse, time};
-use crate::Error;
 use crate::dump::Row;
 use crate::group_rooms::{GroupRooms, Standing};
-use crate::record::{Affiliation, Fields, Owner, Record, Room, Subject};
+use crate::record::{Affiliation, Fields, Kind, Owner, Record, Room, Subject};
+use crate::{Error, values};
+
+/// Openfire's code for a ban in `ofMucAffiliation`.
+const OUTCAST: i64 = 40;
 
 /// Boolean columns, and their form fields without the prefix `muc#roomconfig_`.
 const BOOLEAN_FIELDS: [(&str, &str); 5] = [
@@ -74,11 +77,10 @@ impl Reader<'_> {
             .into_iter()
             .filter_map(|(bit, role)| (bits & bit != 0).then_some(role));
         set("presencebroadcast", &roles.collect::<Vec<_>>());
-        // A room that is not locked has the date 0, which `time` reads as `None`. A locked room must not become open to everyone.
-        if time(row, "lockeddate")?.is_some() {
+        if let Some(reason) = self.reason_for_members_only(row)? {
             set("membersonly", &flag(true));
             self.warn(&format!(
-                "the room {} was locked, and becomes members-only",
+                "the room {} {reason}, and becomes members-only",
                 owner.name
             ))?;
         }
@@ -96,6 +98,49 @@ impl Reader<'_> {
         self.emit(&owner, Record::Room(room))
     }
 
+    /// Why a room would admit people whom Openfire kept out, unless it becomes members-only.
+    fn reason_for_members_only(&self, row: &Row) -> Result<Option<String>, Failure> {
+        // A room that is not locked has the date 0, which `time` reads as `None`.
+        if time(row, "lockeddate")?.is_some() {
+            return Ok(Some("was locked".to_owned()));
+        }
+
+        for held in self
+            .held
+            .with_key("ofmucaffiliation", row.text("roomid")?)?
+        {
+            let [jid, affiliation] = held.values();
+            if values::integer(affiliation) == Some(OUTCAST)
+                && let Some(group) = group_name(jid)
+                && !self.has_group(&group)?
+            {
+                return Ok(Some(format!(
+                    "bans the group {group}, whose members are not in the dump"
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the dump shows who is in a group. For a group in LDAP, it has only properties.
+    fn has_group(&self, group: &str) -> Result<bool, Error> {
+        Ok(!self.held_values("ofgroup", group)?.is_empty()
+            || !self.held_values("ofgroupuser", group)?.is_empty())
+    }
+
+    /// Reports the affiliation of a group that the dump lacks. The row was read, so a repeated import may still remove others.
+    fn omit_group(&mut self, room: &Owner, group: &str, affiliation: &str) -> Outcome {
+        let reason = format!(
+            "the group {group} is {affiliation} in the room {}, but its members are not in the dump; \
+             set their affiliations with `eider room set`",
+            room.name
+        );
+        let place = self.place();
+        Ok(self
+            .sink
+            .omit(place, &room.host, Kind::Affiliation, &reason)?)
+    }
+
     /// A row of `ofMucAffiliation`, or of `ofMucMember`, which has no column `affiliation`.
     pub(super) fn affiliation(&mut self, row: &Row) -> Outcome {
         let owner = self.room_with_id(row.text("roomid")?)?;
@@ -104,7 +149,7 @@ impl Reader<'_> {
         let affiliation = match row.optional_integer("affiliation")? {
             Some(10) => "owner",
             Some(20) => "admin",
-            Some(40) => "outcast",
+            Some(OUTCAST) => "outcast",
             Some(30) | None => "member",
             Some(other) => return Err(format!("its affiliation {other} is unknown").into()),
         };
@@ -112,6 +157,9 @@ impl Reader<'_> {
         self.held
             .add("affiliated", room, row.line(), &[jid, affiliation])?;
         let (jids, nick) = match group_name(jid) {
+            Some(group) if !self.has_group(&group)? => {
+                return self.omit_group(&owner, &group, affiliation);
+            }
             Some(group) => {
                 let ends = affiliation != "outcast" && self.is_shared(&group)?;
                 if ends {

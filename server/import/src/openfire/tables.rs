@@ -16,7 +16,8 @@ pub(super) struct Table {
 
 /// The rows that the first pass saves for lookups in the second: the table, the key columns, and the value columns. Columns are
 /// separated by spaces, and the parts of a key are joined with line breaks. `TABLE by COLUMN` names a second key for a table.
-pub(super) const LOOKUPS: [(&str, &str, &str); 16] = [
+pub(super) const LOOKUPS: [(&str, &str, &str); 19] = [
+    ("ofuser", "username", "username"),
     (
         "ofuserscram",
         "username",
@@ -25,12 +26,14 @@ pub(super) const LOOKUPS: [(&str, &str, &str); 16] = [
     ("ofuserflag", "username name", "starttime endtime"),
     ("ofuserprop", "username name", "propvalue"),
     ("ofrostergroups", "rosterid", "groupname"),
+    ("ofgroup", "groupname", "groupname"),
     ("ofgroupprop", "groupname name", "propvalue"),
     ("ofgroupuser", "groupname", "username"),
     ("ofmucservice", "serviceid", "subdomain"),
     ("ofmucservice by subdomain", "subdomain", "serviceid"),
     ("ofmucroom", "roomid", "serviceid name"),
     ("ofmucroom by name", "serviceid name", "roomid"),
+    ("ofmucaffiliation", "roomid", "jid affiliation"),
     ("ofpubsubnode", "serviceid nodeid", "accessmodel"),
     ("ofpubsubnodegroups", "serviceid nodeid", "rostergroup"),
     ("ofpubsubaffiliation", "serviceid nodeid", "jid affiliation"),
@@ -80,7 +83,7 @@ const fn table(
 }
 
 /// The first pass has used the row. This only reports it if it is damaged.
-fn check_only(_: &mut Reader<'_>, row: &Row) -> Outcome {
+pub(super) fn check_only(_: &mut Reader<'_>, row: &Row) -> Outcome {
     for column in row.columns() {
         row.optional_text(column)?;
     }
@@ -109,8 +112,8 @@ static TABLES: &[Table] = &[
     ),
     table(
         "ofuserflag",
-        Kind::Other,
-        check_only,
+        Kind::Account,
+        |reader, row| reader.user_flag(row),
         "username name starttime endtime",
     ),
     table(

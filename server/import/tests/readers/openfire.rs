@@ -62,6 +62,52 @@ fn accounts_keep_their_credentials_and_lockouts() {
     assert!(!account(&found, "nurse").disabled);
 }
 
+/// Users from LDAP have no row in `ofUser`. Benvolio's lockout has expired.
+#[test]
+fn a_locked_out_user_from_ldap_is_disabled() {
+    let rows = "INSERT INTO ofUserFlag (username, name, startTime, endTime) VALUES
+        ('paris', 'lockout', NULL, NULL), ('benvolio', 'lockout', NULL, '001500000060000');\n";
+    let found = read_text("openfire-ldap-lockout", &format!("{SAMPLE}{rows}"));
+    assert!(account(&found, "paris").disabled);
+    assert!(found.of("benvolio@example.org", Kind::Account).is_empty());
+}
+
+/// The address stands for the group `a`. If it is in LDAP, it has no row in `ofGroup`.
+#[test]
+fn a_ban_of_a_group_from_ldap_makes_the_room_members_only() {
+    let open = SAMPLE.replace("30, 0, 0, 1, 0, 'mask'", "30, 0, 0, 0, 0, 'mask'");
+    let empty_group = "INSERT INTO ofGroup (groupName) VALUES ('a');\n";
+    for (code, group, members_only, skips) in [
+        (40, "", "1", 1),
+        (20, "", "0", 1),
+        (40, empty_group, "0", 0),
+    ] {
+        let row = format!(
+            "INSERT INTO ofMucAffiliation (roomID, jid, affiliation) VALUES (7, 'c4======@example.org/0', {code});\n"
+        );
+        let found = read_text("openfire-ldap-group", &format!("{open}{row}{group}"));
+        let [Record::Room(room)] = found.of(BALL, Kind::Room)[..] else {
+            panic!("no room");
+        };
+        assert_eq!(
+            room.config["muc#roomconfig_membersonly"],
+            [members_only],
+            "{code} {group}"
+        );
+
+        let skipped = found
+            .skips
+            .iter()
+            .filter(|(kind, _)| *kind == Kind::Affiliation);
+        assert_eq!(skipped.count(), skips, "{code} {group}");
+        let is_given = found
+            .warnings
+            .iter()
+            .any(|text| text.contains("group a in the room ball is given"));
+        assert_eq!(is_given, skips == 0, "{code} {group}");
+    }
+}
+
 #[test]
 fn hidden_names_and_email_addresses_are_left_out() {
     let found = read_text(
