@@ -42,7 +42,7 @@ section! {
         pub phone_attribute: Option<String> = None,
         /// The attribute with the user's photo, for example `jpegPhoto` or `thumbnailPhoto`. If unset, it is not read.
         pub photo_attribute: Option<String> = None,
-        /// Whether to read the attributes that show disabled users and changed passwords. lldap has none, and logs warnings.
+        /// Whether to read the attributes that show disabled users and changed passwords. If false, neither ends a login.
         pub read_status: bool = true,
         /// The group whose members may log in: its DN, or a filter that selects it. If unset, all users may.
         pub login_group: Option<String> = None,

@@ -12,8 +12,9 @@ use super::status::SECONDS_FROM_1601_TO_1970;
 /// because 389 Directory Server can add it to existing entries later.
 pub(super) const ID_ATTRIBUTES: [&str; 3] = ["objectGUID", "nsUniqueId", "entryUUID"];
 /// The attributes that change with the password or a lockout, but not with each failed bind.
-pub(super) const PASSWORD_ATTRIBUTES: [&str; 6] = [
+pub(super) const PASSWORD_ATTRIBUTES: [&str; 7] = [
     "pwdChangedTime",
+    "pwdUpdateTime",
     "pwdLastSet",
     "krbLastPwdChange",
     "lockoutTime",
@@ -44,7 +45,9 @@ pub(super) fn password_version(entry: &SearchEntry) -> String {
 /// When the password was last set. A lockout does not count, because anybody can cause one.
 pub(super) fn password_changed_at(entry: &SearchEntry) -> Option<Timestamp> {
     let all = |name| values(entry, name).iter();
-    let dates = all("pwdChangedTime").chain(all("krbLastPwdChange"));
+    let dates = all("pwdChangedTime")
+        .chain(all("pwdUpdateTime"))
+        .chain(all("krbLastPwdChange"));
     let dates = dates.filter_map(|text| generalized_time(text));
     let counts = all("pwdLastSet").filter_map(|text| windows_time(text));
     // Directories write 0 or 1970 for a password that must be changed.
@@ -97,6 +100,7 @@ mod tests {
             ("pwdChangedTime", "20231114221320Z", time),
             ("pwdChangedTime", "20231114231320.000+0100", time),
             ("pwdChangedTime", "yesterday, at noon", None),
+            ("pwdUpdateTime", "20231114221320Z", time),
             ("krbLastPwdChange", "20231114221320Z", time),
             ("krbLastPwdChange", "19700101000000Z", None),
             ("pwdLastSet", "133444736000000000", time),
@@ -104,6 +108,8 @@ mod tests {
             ("lockoutTime", "133444736000000000", None),
             ("pwdAccountLockedTime", "20231114221320Z", None),
         ] {
+            // Directories return an operational attribute only if the search names it.
+            assert!(expected.is_none() || PASSWORD_ATTRIBUTES.contains(&attribute));
             let entry = SearchEntry {
                 dn: String::new(),
                 attrs: [(attribute.to_owned(), vec![value.to_owned()])].into(),
