@@ -155,7 +155,7 @@ impl Directory {
             is_expired: disabled_by.is_some_and(status::is_expiry),
             names: self.names_of(&entry),
             details: Some(Box::new(details)),
-            is_admin,
+            is_admin: Some(is_admin),
             ..Person::named(text(&settings.display_name_attribute).as_deref())
         };
         Ok(Some((entry.dn, disabled_by.is_some(), person)))

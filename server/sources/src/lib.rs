@@ -86,8 +86,8 @@ pub struct Person {
     pub details: Option<Box<Details>>,
     /// The person's shared groups, if the source names them with each person.
     pub groups: Option<Vec<String>>,
-    /// Whether the source makes the person an administrator of the host.
-    pub is_admin: bool,
+    /// Whether the source makes the person an administrator of the host. `None` if this answer does not say.
+    pub is_admin: Option<bool>,
     /// The person's SCRAM keys, at most one set for each hash.
     pub keys: Vec<ScramKeys>,
     /// When the person's JWT was issued, in seconds since the epoch, if it has an `iat`.

@@ -139,7 +139,7 @@ fn refusal_reason(
         steps.note(|| format!("the entry's user name, {first}, is not exactly {name}"));
         return Ok(Some("the name is only an alias, which gets no account"));
     }
-    if person.is_admin {
+    if person.is_admin == Some(true) {
         steps.note(|| "the user is in admin_group".to_owned());
     }
     if let Some(status) = status

@@ -290,6 +290,14 @@ impl SourcedAccounts {
             tracing::warn!(%account, "login refused: {MISMATCH}");
             return Err(Error::Exists(account.to_string()));
         }
+        // As in an outage, an administrator keeps her rights, but gets no new login with rights that the source has not confirmed.
+        if source.settings.has_admins()
+            && person.is_admin.is_none()
+            && admins::is_marked(&*self.changes.storage, account, login.id).await?
+        {
+            let reason = "the account source does not say whether the user is still in admin_group";
+            return Err(Error::Failed(reason.to_owned()));
+        }
         // Copy the person's changed details from the source. A failure is only logged, and does not prevent the login.
         self.copy_details(&source, account, login.id, &person).await;
         let config = self.config.borrow().clone();

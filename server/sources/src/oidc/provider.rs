@@ -132,16 +132,20 @@ impl Provider {
             return Ok(None);
         }
         let all = claims::merged(token, &info).map_err(Fault::new)?;
-        // Without any claims, the renewal alone counts, unless claims are needed. An error means that the person is refused, for
-        // example because they have left `login_group`.
+        // Without any claims, the renewal alone counts, unless claims are needed. The person is refused if the claims are
+        // invalid, for example because they have left `login_group`.
         let person = (is_needed || !all.is_null())
             .then(|| claims::person(settings, &all))
             .transpose();
         self.usability.record(&person);
-        Ok(person.ok().map(|person| Renewal {
-            person,
-            userinfo_claim,
-        }))
+        match person {
+            Ok(person) => Ok(Some(Renewal {
+                person,
+                userinfo_claim,
+            })),
+            Err(Rejected::Invalid(_)) => Ok(None),
+            Err(Rejected::Fault(reason)) => Err(Fault(reason)),
+        }
     }
 
     /// Redeems a code or a refresh token. Returns `None` only for the provider's clear refusal.

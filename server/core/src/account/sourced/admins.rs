@@ -45,6 +45,16 @@ pub async fn of_host(storage: &dyn Storage, host: &Host) -> Result<Vec<String>, 
         .collect())
 }
 
+/// Whether the account is stored as an administrator from its source.
+pub(super) async fn is_marked(
+    storage: &dyn Storage,
+    account: &BareJid,
+    id: AccountId,
+) -> Result<bool, Error> {
+    let all = marked(storage, account.domain()).await?;
+    Ok(all.iter().any(|one| one.id == id))
+}
+
 pub(super) async fn store(
     storage: &dyn Storage,
     account: &BareJid,

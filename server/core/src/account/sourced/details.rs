@@ -30,8 +30,10 @@ impl SourcedAccounts {
         person: &Person,
     ) -> Result<(), Error> {
         let storage = &*self.changes.storage;
-        if source.settings.has_admins() {
-            admins::store(storage, account, id, person.is_admin).await?;
+        if source.settings.has_admins()
+            && let Some(is_admin) = person.is_admin
+        {
+            admins::store(storage, account, id, is_admin).await?;
         }
         if person.display_name.is_some() || person.details.is_some() {
             let old = storage.profile_get(id).await?;
