@@ -290,7 +290,7 @@ impl SourcedAccounts {
             tracing::warn!(%account, "login refused: {MISMATCH}");
             return Err(Error::Exists(account.to_string()));
         }
-        // As in an outage, an administrator keeps her rights, but gets no new login with rights that the source has not confirmed.
+        // As in an outage, an administrator keeps her rights, but gets no new login until the source confirms them.
         if source.settings.has_admins()
             && person.is_admin.is_none()
             && admins::is_marked(&*self.changes.storage, account, login.id).await?
