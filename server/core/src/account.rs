@@ -4,6 +4,7 @@ pub mod assigned_names;
 pub mod cache;
 pub mod changes;
 pub mod clients;
+mod copied_details;
 pub mod former_profile;
 pub mod groups;
 pub mod invitations;

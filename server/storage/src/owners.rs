@@ -111,6 +111,9 @@ impl MetaKey {
 /// The digests of the values that an account's profile had.
 const FORMER_PROFILE: Rows = Rows::Where("key = 'former_profile/' || CAST({id} AS BIGINT)");
 
+/// The digests of the values that an account's profile has from its source.
+const COPIED_DETAILS: Rows = Rows::Where("key = 'copied_details/' || CAST({id} AS BIGINT)");
+
 /// Every key of `meta`.
 pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("acme/"),
@@ -169,6 +172,11 @@ pub const META_KEYS: &[MetaKey] = &[
         name: "components",
         account: &[InCode("admin/src/operations/components/stored.rs")],
         host: OfHost::Nothing,
+    },
+    MetaKey {
+        name: "copied_details/",
+        account: &[Removed(COPIED_DETAILS)],
+        host: OfHost::WithOwner,
     },
     MetaKey {
         name: "first_account",
@@ -253,8 +261,9 @@ pub(crate) fn on_removal() -> Vec<String> {
         Deleted(column) => Some(delete(table, &format!("{column} = $1"))),
         _ => None,
     });
-    let former_profile = delete(meta(), &FORMER_PROFILE.condition("$1", "NULL"));
-    statements.chain([former_profile]).collect()
+    let keys = [FORMER_PROFILE, COPIED_DETAILS].map(|rows| rows.condition("$1", "NULL"));
+    let of_meta = delete(meta(), &keys.join(" OR "));
+    statements.chain([of_meta]).collect()
 }
 
 /// Statements that each delete at most `$2` rows of the removed account or room `$1`.

@@ -140,6 +140,20 @@ async fn colleagues_are_found_by_their_current_names_before_their_first_login() 
     ensure!(!found.contains("bert@example.org"), "{found}");
     let card = until_answer(&mut anna, "get", "s1002@localhost", VCARD, "555 0199").await?;
     ensure!(!card.contains("bert@example.org"), "{card}");
+
+    // Without its option, a copied value is withdrawn, and the administrator's stays.
+    let (bert, mail) = ("s1002@localhost", "lind@example.org");
+    slapd.set("s1002", "mail", Some(mail))?;
+    until_answer(&mut anna, "get", bert, VCARD, mail).await?;
+    server.terminate()?;
+    let settings = std::fs::read_to_string(server.config_file())?;
+    let settings = settings.replace("mail_attribute", "# mail_attribute");
+    std::fs::write(server.config_file(), settings)?;
+    slapd.set("s1002", "cn", Some("Bert Moe"))?;
+    server.run()?;
+    let mut anna = online(&server, "anna").await?;
+    let card = until_answer(&mut anna, "get", bert, VCARD, "Bert Moe").await?;
+    ensure!(card.contains("555 0199") && !card.contains(mail), "{card}");
     Ok(())
 }
 

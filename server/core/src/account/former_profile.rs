@@ -25,7 +25,7 @@ fn key(id: AccountId) -> String {
     format!("former_profile/{}", id.0)
 }
 
-fn digest(id: AccountId, value: &[u8]) -> String {
+pub(super) fn digest(id: AccountId, value: &[u8]) -> String {
     let mut context = Context::new(&SHA256);
     context.update(&id.0.to_be_bytes());
     context.update(value);

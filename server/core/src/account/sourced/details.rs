@@ -1,11 +1,11 @@
 //! Copies a person's name, details, groups and rights from the source to their account, at each login and periodic check.
 
-use eider_sources::{Details, HostSource, Person};
+use eider_sources::{HostSource, Person};
 use eider_storage::{AccountId, Error};
 use eider_xmpp::jid::BareJid;
 
 use super::{SourcedAccounts, admins};
-use crate::account::{profile, user_search};
+use crate::account::user_search;
 use crate::peers::FeatureLevel;
 
 impl SourcedAccounts {
@@ -41,19 +41,11 @@ impl SourcedAccounts {
             // An administrator may name those for whom the source has no name.
             new.is_name_chosen &= person.display_name.is_none();
             new.name = person.display_name.clone().or(new.name);
-            if let Some(Details {
-                email,
-                phone,
-                photo,
-            }) = person.details.as_deref().cloned()
-            {
-                new.email = email.or(new.email);
-                new.phone = phone.or(new.phone);
-                new.photo = photo;
-            }
-            // This removes the fields that are empty in the source.
-            let new = profile::cleaned(new);
-            if new != old {
+            if let Some(details) = person.details.as_deref() {
+                self.changes
+                    .set_profile_with_details(account, id, &old, new, details)
+                    .await?;
+            } else if new != old {
                 self.changes.set_profile(account, id, new).await?;
             }
         }
