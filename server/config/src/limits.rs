@@ -105,7 +105,8 @@ section! {
         /// Maximum PEP nodes per account.
         #[option(counted_per_cluster)]
         pub pep_nodes: u32 = 500,
-        /// Maximum items per PEP node. Read positions (XEP-0490) and a backup of message keys can always have 100,000.
+        /// Maximum items per PEP node. Read positions (XEP-0490), marks of encrypted chats and a backup of message keys can
+        /// always have 100,000.
         #[option(counted_per_cluster)]
         pub pep_items: u32 = 1_000,
         /// Maximum size of a PEP item.

@@ -141,10 +141,12 @@ impl Amount {
 
 /// The most items in one of an account's nodes. The read positions (XEP-0490) must far outnumber the entries of a conversation
 /// list, because a chat that loses its position becomes unread again. A backup of message keys is limited by its size.
+/// Each encrypted conversation has a mark, and without its mark, a chat can fall back to plain text.
 pub fn pep_items_max(node: &str, configured: u32) -> u32 {
     const LARGE_NODE_ITEMS: u32 = 100_000;
+    const ENCRYPTION_MARKS: &str = "urn:eider:omemo-conversations:0";
 
-    if node == ns::DISPLAYED || crate::key_backup::NODES.contains(&node) {
+    if node == ns::DISPLAYED || node == ENCRYPTION_MARKS || crate::key_backup::NODES.contains(&node) {
         configured.max(LARGE_NODE_ITEMS)
     } else {
         configured

@@ -152,3 +152,9 @@ fn a_stored_configuration_reads_with_fields_missing() {
         read
     );
 }
+
+#[test]
+fn marks_of_encrypted_chats_outnumber_the_configured_limit() {
+    let items_max = crate::pep_items_max("urn:eider:omemo-conversations:0", 1);
+    assert_eq!(items_max, 100_000);
+}
