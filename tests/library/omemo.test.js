@@ -360,6 +360,39 @@ describe("encryption", { concurrency: 3 }, () => {
     await phone.say(carl, "no longer marked");
   });
 
+  test("an encrypted answer marks the chat, which undoes no choice", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await bert.say(anna, "answer");
+    await eventually(() => isMarked(bert));
+    // A device on which he has turned encryption off ignores a mark of this age.
+    assert.match(bert.sent.join(), /since="1"/);
+
+    await bert.omemo.setEncrypted(anna.address, false);
+    await eventually(async () => !(await isMarked(bert)));
+    assert.equal((await bert.say(anna, "his choice")).encryption, undefined);
+  });
+
+  test("an encrypted message is found behind a plain one and a page of other rows", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    await eventually(() => isMarked(anna));
+    await anna.omemo.setEncrypted(bert.address, false);
+    await eventually(async () => !(await isMarked(anna)));
+    const notice = await anna.say(bert, "notice");
+    for (let edit = 1; edit <= 50; edit++) {
+      await anna.with(bert).edit(notice, `notice ${edit}`);
+      await bert.sees(anna, `notice ${edit}`);
+    }
+    await anna.say(bert, "another notice");
+
+    // A new device would find so recent a message while it catches up.
+    await anna.crash();
+    anna.browser.values.delete(`${anna.address}/omemo/conversations`);
+    anna.start();
+    await anna.online();
+    await anna.with(bert).send({ text: "secret" });
+    assert.ok((await bert.sees(anna, "secret")).encryption);
+  });
+
   test("a choice is shared after a crash, and an old mark does not undo turning encryption off", async (t) => {
     const [anna, bert] = await people(t, "anna", "bert");
     const reloaded = reloadAfterWrite(anna, (key) => key.endsWith("/conversations"));

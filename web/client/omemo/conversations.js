@@ -15,8 +15,15 @@ import { deleteMark, marksOf, readMark, writeMark } from './marks.js';
 /** One that is forgotten is found again in its archive. */
 const CONVERSATIONS_MAX = 5000;
 const PAGE_ROWS = 250;
-/** A remote group's archive need never end. */
-const REMOTE_PAGES_MAX = 20;
+const NEWEST_MESSAGES = 50;
+/** A remote group's archive need never end. A local one is read further only while it has shown no written message. */
+const PAGES_MAX = 20;
+/** The `since` of a mark that the user has not chosen. It is older than any choice, so it cannot undo one. */
+const BEFORE_ANY_CHOICE = 1;
+
+/** @param {{record?: MessageRecord, stanza?: Element}} row */
+const isEncryptedRow = ({ record, stanza }) =>
+    record?.kind === 'message' && stanza?.getChild('encrypted', OMEMO)?.getChild('payload');
 
 /** Only then do its members know everybody who may read. @param {Group} group */
 export const canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
@@ -32,6 +39,11 @@ export class Conversations {
     #describing = new Map();
     /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
     #storingWritten = new Set();
+    /**
+     * The conversations whose mark was ensured on a connection.
+     * @type {Map<string, Connection>}
+     */
+    #ensured = new Map();
     #sharing;
 
     /** @param {import('./cipher.js').Base} base */
@@ -45,6 +57,7 @@ export class Conversations {
             for (const { address, since } of marksOf(stanza)) {
                 // A message must not overtake the write to the store.
                 this.#searched.delete(address);
+                if (!since) this.#ensured.delete(address);
                 this.#noteMark(address, since).catch(tools.logUnexpected);
             }
         });
@@ -77,7 +90,7 @@ export class Conversations {
         await group?.ready(connection);
         if (resourceOf(address) || (group && !canEncrypt(group))) return false;
         const [page, since] = await Promise.all([
-            this.#lastWrittenPage(connection, address).catch(tools.ignoreRefusal),
+            this.#newestRows(connection, address).catch(tools.ignoreRefusal),
             readMark(connection, address),
         ]);
         // A store that was damaged or restored can have lost a conversation in which only this device has written.
@@ -93,22 +106,31 @@ export class Conversations {
     }
 
     /**
-     * The newest page that has a written message. A few calls fill a page.
+     * The rows back to the oldest of the newest written messages, or to an encrypted one. Markers and calls can fill many pages.
      * @param {Connection} connection
      * @param {string} address
      */
-    async #lastWrittenPage(connection, address) {
+    async #newestRows(connection, address) {
         const { tools, groups } = this.#base;
-        const archive = new tools.Archive(connection, groups, address);
-        const pagesMax = groups.find(address)?.isLocal === false ? REMOTE_PAGES_MAX : Infinity;
+        const archive = new tools.Archive(connection, groups, address, { withReaders: true });
+        const isRemote = groups.find(address)?.isLocal === false;
+        const rows = [];
+        let written = 0;
 
         let page = await archive.rawPage({ before: '', asksAboutHidden: true });
         for (let pages = 1; ; pages++) {
-            if (page.isComplete || page.rows.some(({ record }) => record && isWritten(record)))
-                return page;
-            const before = page.rows[0].id;
+            for (const row of [...page.rows].reverse()) {
+                rows.unshift(row);
+                if (row.record && isWritten(row.record) && ++written === NEWEST_MESSAGES)
+                    return { rows };
+            }
+            if (page.isComplete || page.rows.some(isEncryptedRow))
+                return { rows, hiddenHistory: page.hiddenHistory };
             // The rest may be encrypted, and only the user may choose plain text then.
-            if (pages >= pagesMax) return { ...page, hiddenHistory: 'encrypted' };
+            if (pages >= PAGES_MAX && isRemote) return { rows, hiddenHistory: 'encrypted' };
+            if (pages >= PAGES_MAX && written > 0) return { rows };
+
+            const before = rows[0].id;
             page = await archive.rawPage({ before, max: PAGE_ROWS, asksAboutHidden: true });
         }
     }
@@ -147,6 +169,28 @@ export class Conversations {
         await this.change(address, ({ offAt }) => ({ isShared: offAt === chosenAt }));
     }
 
+    /**
+     * Marks a conversation in which the user is sending an encrypted message, because the archive can lose that message. After a
+     * failure, only her next message tries again: a later attempt could follow her turning encryption off on another device.
+     * @param {Connection} connection
+     * @param {string} address
+     */
+    async ensureMark(connection, address) {
+        const known = this.get(address);
+        // A choice that is still being shared brings its own mark.
+        if (this.#ensured.get(address) === connection || (known?.offAt && !known.isShared)) return;
+        this.#ensured.set(address, connection);
+        try {
+            if (await readMark(connection, address)) return;
+            // An edit of an encrypted message is encrypted even after she has turned that off.
+            if (this.isEncrypted(address)) await writeMark(connection, address, BEFORE_ANY_CHOICE);
+            else this.#ensured.delete(address);
+        } catch (error) {
+            this.#ensured.delete(address);
+            this.#base.tools.logUnexpected(error);
+        }
+    }
+
     /** A mark counts only once, because the clock of its writer can be ahead. @param {string} address @param {number} [since] */
     async #noteMark(address, since) {
         if (!since || since === this.get(address)?.markedAt) return;
@@ -155,12 +199,13 @@ export class Conversations {
     }
 
     /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
-    async note({ conversation, kind, sender, time }, stanza, { includesOwn } = {}) {
+    async note(record, stanza, { includesOwn } = {}) {
         const { session, vault } = this.#base;
+        const { conversation, sender, time } = record;
         const encrypted = stanza.getChild('encrypted', OMEMO);
         const isFromThisDevice =
             encrypted?.getChild('header')?.attrs.sid === `${vault.keys.get()?.id}`;
-        if (kind !== 'message' || !encrypted?.getChild('payload')) return;
+        if (!isEncryptedRow({ record, stanza })) return;
         if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
         if (sender === session.account) this.noteWritten(conversation);
     }

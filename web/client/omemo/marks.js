@@ -27,9 +27,9 @@ export const writeMark = (connection, id, since) =>
 export const deleteMark = (connection, id) =>
     connection.request('set', pubsub(xml('retract', { node: MARKS }, xml('item', { id }))));
 
-/** The marks in a notification. The caller checks its sender. @param {Element} stanza */
+/** The marks in a notification. A removed one has no `since`. The caller checks the sender. @param {Element} stanza */
 export const marksOf = (stanza) =>
-    (eventOf(stanza, MARKS)?.getChildren('item') ?? []).map((item) => ({
+    (eventOf(stanza, MARKS)?.getChildElements() ?? []).map((item) => ({
         address: item.attrs.id ?? '',
         since: sinceOf(item),
     }));

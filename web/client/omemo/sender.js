@@ -102,6 +102,8 @@ export class Sender {
             ]);
             return sealed;
         });
+        // The message does not wait for the mark.
+        this.#conversations.ensureMark(connection, entry.to);
         return xml(
             'message',
             { ...plain.attrs },
