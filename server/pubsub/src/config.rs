@@ -146,7 +146,8 @@ pub fn pep_items_max(node: &str, configured: u32) -> u32 {
     const LARGE_NODE_ITEMS: u32 = 100_000;
     const ENCRYPTION_MARKS: &str = "urn:eider:omemo-conversations:0";
 
-    if node == ns::DISPLAYED || node == ENCRYPTION_MARKS || crate::key_backup::NODES.contains(&node) {
+    if node == ns::DISPLAYED || node == ENCRYPTION_MARKS || crate::key_backup::NODES.contains(&node)
+    {
         configured.max(LARGE_NODE_ITEMS)
     } else {
         configured
