@@ -1,7 +1,7 @@
 // What the library and the web client do to files before they send them. This needs neither a browser nor a server.
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { mayContainPhotos, statesLocation } from "../../web/chat/composer/location.js";
+import { mayContainPhotos, statesLocation } from "../../web/client/src/metadata/documents.js";
 import { takeShare } from "../../web/chat/composer/share.js";
 import { photoWithoutLocation } from "../../web/client/src/metadata/photos.js";
 import { videoWithoutMetadata } from "../../web/client/src/metadata/videos.js";

@@ -1,12 +1,12 @@
 // The files that the user has chosen for each chat. They stay until they are sent, or the page is closed.
 
+import { mayContainPhotos, statesLocation } from '../../client/src/metadata/documents.js';
 import { withoutLocation } from '../../client/src/metadata/location.js';
 import { mediaOf } from '../messages/media.js';
 import { liveValue } from '../state/live.js';
 import { client, perAddress } from '../state/session.js';
 import { ExplainedError } from '../texts/errors.js';
 import { fill, sizeText, texts } from '../texts/texts.js';
-import { mayContainPhotos, statesLocation } from './location.js';
 import { hasMetadata, isPhoto, preparePhoto } from './photos.js';
 
 /** @import { FileInfo } from '../../client/api.js' */

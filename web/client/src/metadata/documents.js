@@ -1,8 +1,8 @@
 // Looks for signs that a file states where it was taken.
 /* eslint-disable no-control-regex -- The patterns describe binary formats. */
 
-import { namesLocation } from '../../client/src/metadata/signs.js';
-import { textAt } from '../../client/src/metadata/videos.js';
+import { namesLocation } from './signs.js';
+import { textAt } from './videos.js';
 
 const ARCHIVE = /\.(7z|rar|tar\.\w+|tgz)$/i;
 /** A ZIP file, which includes office documents, lists its entries at the end. */
