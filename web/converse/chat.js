@@ -4,6 +4,7 @@ import { accessibility } from './plugins/accessibility.js';
 import { followBookmarks } from './plugins/bookmarks.js';
 import { messageBursts } from './plugins/bursts.js';
 import { inputMethods } from './plugins/composition.js';
+import { askBeforePlainText } from './plugins/consent.js';
 import { dropRemovedContacts } from './plugins/contacts.js';
 import { releaseEnterKey } from './plugins/dialog.js';
 import { deleteRetractedFiles, removeLocations } from './plugins/files.js';
@@ -15,17 +16,20 @@ import { clearAtLogout } from './plugins/logout.js';
 import { media } from './plugins/media.js';
 import { pageNotifications, webPush } from './plugins/notifications.js';
 import { occupants } from './plugins/occupants.js';
-import { keptNames, privatePhotos } from './plugins/profile.js';
+import { keptNames, privateProfile } from './plugins/profile.js';
 import { recentChats } from './plugins/recent.js';
+import { remoteMediaOnRequest } from './plugins/remote.js';
 import { reports } from './plugins/reports.js';
 import { resendMessages } from './plugins/resend.js';
 import { firstSteps } from './plugins/start.js';
+import { silentToStrangers } from './plugins/strangers.js';
 import { texts } from './plugins/texts.js';
 import { unreadableMessages } from './plugins/unreadable.js';
 import { limitVCardRequests } from './plugins/vcards.js';
 
-/** @type {{domain: string, registration: boolean, omemo: boolean, sign_in: string?}} */
+/** @type {{domain: string, registration: boolean, omemo: boolean, sign_in: string?, uploads: string[]}} */
 const server = await (await fetch('server.json')).json();
+const ownOrigins = [location.origin, ...server.uploads];
 const body = location.hash.match(/login=[\w-]+/)?.[0];
 const handedOver = await fetch('login', { method: 'POST', body });
 /** @type {{jid?: string, password?: string, room?: string}} The login from the invitation page or the identity provider. */
@@ -126,12 +130,15 @@ converse.plugins.add('eider', {
         messageBursts(this._converse);
         consistentHistory(this._converse);
         media(this._converse);
+        remoteMediaOnRequest(this._converse, ownOrigins);
         removeLocations(this._converse);
+        askBeforePlainText(this._converse);
         deleteRetractedFiles(this._converse);
         iconColours(this._converse);
         occupants(this._converse);
         keptNames(this._converse);
-        privatePhotos(this._converse);
+        privateProfile(this._converse);
+        silentToStrangers(this._converse);
         groups(this._converse, login.room);
         limitVCardRequests(this._converse);
         pageNotifications(this._converse);
@@ -161,7 +168,10 @@ converse.initialize({
     dark_theme: 'eider',
     default_domain: server.domain,
     discover_connection_methods: false,
+    embed_3rd_party_media_players: false,
     hide_muc_participants: matchMedia('(max-width: 768px)').matches,
+    // By default, contacts and groups are told since when the user has not touched the page.
+    idle_presence_timeout: 0,
     jid: login.jid,
     // By default, every room name that a user types is sent to search.jabber.network. An empty value would hide the input field.
     muc_search_service: server.domain,
@@ -169,6 +179,8 @@ converse.initialize({
     password: login.password,
     play_sounds: false,
     registration_domain: server.domain,
+    // This decides whether a message's menu offers to show or to hide its media. plugins/remote.js decides what is loaded.
+    render_media: ownOrigins.map((origin) => new URL(origin).hostname),
     show_background: false,
     show_desktop_notifications: false,
     show_self_in_roster: false,

@@ -1,10 +1,10 @@
-// What Eider's plugins keep Converse.js from revealing: locations, a profile photo, retracted files, and a lost device's data.
+// What Eider's plugins keep Converse.js from revealing: locations, a profile, plain text, an IP address, and deleted data.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { ORIGIN, click, env, freshWindow, shows, step, storedData } from "./browser.js";
 import { chatWith, enterChat, retractFile, say } from "./converse.js";
 import { closeDeadSockets, endOutage, newTab, startOutage } from "./device.js";
-import { address, xml } from "./people.js";
+import { address, person, xml } from "./people.js";
 import { picture } from "./picture.js";
 
 // This file runs as a copy in another directory.
@@ -22,6 +22,8 @@ const FILES = {
   "photo.png": photo(),
   "clip.webm": bytesOf("\x1a\x45\xdf\xa3\x80\x12\x54\xc3\x67\x8cnear Mantua."),
   "unknown.avi": bytesOf("RIFF....AVI Mantua"),
+  "letter.pdf": bytesOf("%PDF-1.7 exif:GPSLatitude"),
+  "holiday.7z": bytesOf("7z"),
 };
 
 async function choose(page, input, name) {
@@ -67,6 +69,32 @@ export async function checkFiles(romeo) {
     await confirm(page);
     assert.match(await (await fetch(await received("unknown.avi"))).text(), /Mantua/);
   });
+  await step("it asks about documents that can have a location", async () => {
+    for (const [name, question] of [
+      ["letter.pdf", "may reveal where it was recorded"],
+      ["holiday.7z", "may contain photos"],
+    ]) {
+      await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+      await attach(name);
+      await shows(page, "converse-confirm-modal.show", question);
+      await confirm(page);
+      await received(name);
+    }
+    await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+  });
+  await step("only this server's media are loaded unasked", async () => {
+    const network = await page.createCDPSession();
+    await network.send("Network.enable");
+    await network.send("Network.setBlockedURLs", { urls: ["*.invalid/*"] });
+    const [plain, captioned] = ["a", "b"].map((name) => `https://elsewhere.invalid/${name}.mp3`);
+    const to = address("converse-nurse");
+    const file = xml("x", { xmlns: "jabber:x:oob" }, xml("url", {}, captioned));
+    await romeo.say(to, plain);
+    await romeo.client.send(xml("message", { to, type: "chat" }, xml("body", {}, "Listen"), file));
+    for (const url of [plain, captioned]) await page.waitForSelector(`a[href="${url}"]`);
+    assert.equal(await page.$("audio"), null);
+    await page.waitForSelector(`img[src="${urls[0]}"]`);
+  });
   await step("a retraction deletes the file, also after an outage", async () => {
     await retractFile(page, urls[0]);
     await until("the photo is deleted", () => isDeleted(urls[0]));
@@ -94,26 +122,84 @@ export async function checkFiles(romeo) {
     await retractFile(page, url);
     await until("the photo is deleted", () => isDeleted(url));
   });
-  await step("a first profile photo has no location, and strangers do not get it", async () => {
-    await click(page, ".show-profile");
-    await click(page, "#profile-tab");
-    await choose(page, "input[name=avatar_image]", "photo.png");
-    await click(page, "#profile-tabpanel [type=submit]");
-    const card = () =>
-      romeo.client.iqCaller.get(xml("vCard", { xmlns: "vcard-temp" }), address("converse-nurse"));
-    const data = await until("her host sees the photo", async () =>
-      (await card().catch(() => undefined))?.getChild("PHOTO")?.getChildText("BINVAL"),
-    );
-    assert.deepEqual(Buffer.from(data, "base64"), picture(8, 8));
+  await step(
+    "a first profile photo has no location, and strangers get neither it nor a name",
+    async () => {
+      await click(page, ".show-profile");
+      await click(page, "#profile-tab");
+      await choose(page, "input[name=avatar_image]", "photo.png");
+      await page.type("#profile-tabpanel input[name=fn]", "Angelica");
+      await page.evaluate(() => {
+        const { send } = WebSocket.prototype;
+        WebSocket.prototype.send = function (text) {
+          if (text.includes("Angelica</FN>")) window.savedCard = text;
+          send.call(this, text);
+        };
+      });
+      await click(page, "#profile-tabpanel [type=submit]");
+      const card = () =>
+        romeo.client.iqCaller.get(xml("vCard", { xmlns: "vcard-temp" }), address("converse-nurse"));
+      const data = await until("her host sees the photo", async () =>
+        (await card().catch(() => undefined))?.getChild("PHOTO")?.getChildText("BINVAL"),
+      );
+      assert.deepEqual(Buffer.from(data, "base64"), picture(8, 8));
+      assert.match(
+        await page.evaluate(() => window.savedCard),
+        /restricted xmlns=.urn:eider:names:0/,
+      );
 
-    // The avatar of a public photo would be open to everybody.
-    const items = xml("items", { node: "urn:xmpp:avatar:metadata" });
-    const request = xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, items);
-    await assert.rejects(romeo.client.iqCaller.get(request, address("converse-nurse")), {
-      condition: "not-authorized",
-    });
-  });
+      // The avatar of a public photo would be open to everybody.
+      const items = xml("items", { node: "urn:xmpp:avatar:metadata" });
+      const request = xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, items);
+      await assert.rejects(romeo.client.iqCaller.get(request, address("converse-nurse")), {
+        condition: "not-authorized",
+      });
+    },
+  );
   await page.close();
+}
+
+export async function checkStrangers(romeo) {
+  const account = address("converse-lawrence");
+  await succeed("user", "add", account);
+  const phone = await person("converse-lawrence");
+  const node = "urn:eider:omemo-conversations:0";
+  const mark = xml("encrypted", { xmlns: node, since: new Date().toISOString() });
+  const publish = xml("publish", { node }, xml("item", { id: address("converse-romeo") }, mark));
+  await phone.client.iqCaller.set(
+    xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, publish),
+  );
+  await phone.client.stop();
+
+  const page = await freshWindow();
+  await page.goto(CLASSIC);
+  await enterChat(page, account);
+  await step(
+    "a chat that is encrypted at /chat asks first, and a refusal keeps the draft",
+    async () => {
+      await chatWith(page, address("converse-romeo"));
+      const request = xml("request", { xmlns: "urn:xmpp:receipts" });
+      const attrs = { to: account, type: "chat", id: "knock" };
+      await romeo.client.send(xml("message", attrs, xml("body", {}, "Knock"), request));
+      await shows(page, ".chat-msg__text", "Knock");
+
+      await say(page, "In the clear");
+      await shows(page, "converse-confirm-modal.show", "may be encrypted");
+      await click(page, "converse-confirm-modal.show [data-bs-dismiss=modal]");
+      await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+      const field = await page.waitForSelector(".chat-textarea:enabled");
+      assert.equal(await field.evaluate(({ value }) => value), "In the clear");
+
+      await field.press("Enter");
+      await confirm(page);
+    },
+  );
+  await step("until then, the stranger has got no receipt and no chat state", async () => {
+    const isHis = (stanza) => stanza.is("message") && stanza.attrs.from?.startsWith(account);
+    const first = await romeo.client.stanza("his first message", isHis);
+    assert.equal(first.getChildText("body"), "In the clear");
+  });
+  await page.browserContext().close();
 }
 
 /** A browser with a stored message. */

@@ -74,6 +74,10 @@ export async function checkLogouts(romeo) {
     const page = await openClassic(JULIET);
     await click(page, `.recent-chats button[title="${ROMEO}"]`);
     await shows(page, ".chat-msg__text", "Good night");
+    // Until the page has learned that the chat is not encrypted, a message would wait.
+    await say(page, "Before the tunnel");
+    await romeo.hears("Before the tunnel");
+    await page.waitForFunction(() => !sessionStorage["converse-unsent"]);
     await startOutage(page);
     await say(page, "Fourth tunnel");
     await page.waitForFunction(() => window.lost.includes("Fourth tunnel"));

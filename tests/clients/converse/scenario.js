@@ -14,7 +14,7 @@ import {
   registrations,
   startOutage,
 } from "./device.js";
-import { checkFiles, checkLostDevices } from "./leaks.js";
+import { checkFiles, checkLostDevices, checkStrangers } from "./leaks.js";
 import { checkLogouts } from "./logouts.js";
 import { person } from "./people.js";
 
@@ -43,6 +43,9 @@ await step("she logs in, reads a chat, and is registered for notifications", asy
   await click(page, `.recent-chats button[title="${ROMEO}"]`);
   await shows(page, ".chat-msg__text", "Are you there?");
   await until("the browser is registered", () => registrations(JULIET));
+  // Until the page has learned that the chat is not encrypted, a message would wait.
+  await say(page, "I am");
+  await romeo.hears("I am");
 });
 await step(
   "messages written in an outage arrive, whether or not the session can be resumed",
@@ -107,6 +110,7 @@ await step("a logout at /chat/classic ends the login at /chat too", async () => 
 });
 await checkLogouts(romeo);
 await checkFiles(romeo);
+await checkStrangers(romeo);
 await checkLostDevices();
 await configure([]);
 await finish();

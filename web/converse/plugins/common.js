@@ -24,6 +24,7 @@
  * @property {() => object} getMessagesCollection
  * @property {(message: StoredMessage) => void} incrementUnreadMsgsCounter
  * @property {(message: StoredMessage) => Promise<void> | void} retractOwnMessage
+ * @property {(attributes: object) => Promise<StoredMessage | undefined>} sendMessage
  * @property {(files: Iterable<File>) => Promise<void>} sendFiles
  * @property {Model} [features]
  * @property {Collection<Model>} [occupants]

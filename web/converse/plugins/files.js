@@ -1,5 +1,6 @@
 // Removes the location from photos and videos, and deletes the file of a retracted message. Converse does neither.
 
+import { mayContainPhotos, statesLocation } from '../client/src/metadata/documents.js';
 import { withoutLocation } from '../client/src/metadata/location.js';
 import { isVideo } from '../client/src/metadata/videos.js';
 import { onConnected } from './common.js';
@@ -17,11 +18,19 @@ const WAITING_MAX = 1000;
  * @param {File} file
  */
 async function prepare({ api }, file) {
+    /** @param {File} kept @param {string} question */
+    const ifAgreed = async (kept, question) =>
+        (await api.confirm(file.name, question)) ? kept : undefined;
+
     try {
+        if (await mayContainPhotos(file)) return ifAgreed(file, texts.locationInside);
         const body = isVideo(file) ? file : new Uint8Array(await file.arrayBuffer());
-        return new File([await withoutLocation(body, file)], file.name, { type: file.type });
+        const cleaned = new File([await withoutLocation(body, file)], file.name, {
+            type: file.type,
+        });
+        return (await statesLocation(cleaned)) ? ifAgreed(cleaned, texts.locationKept) : cleaned;
     } catch {
-        return (await api.confirm(file.name, texts.locationKept)) ? file : undefined;
+        return ifAgreed(file, texts.locationKept);
     }
 }
 

@@ -6,10 +6,10 @@ import { elementOf } from './common.js';
 import { texts } from './texts.js';
 
 /**
- * Removes the location from a new photo, and keeps the user's own from strangers. Converse would publish a small one as it is.
+ * Removes the location from a new photo, and keeps the user's own photo and name from strangers. Converse would publish both.
  * @param {import('./common.js').Converse} converse
  */
-export function privatePhotos({ api, env, session, state }) {
+export function privateProfile({ api, env, session, state }) {
     /** The user's own new photo, while it is being saved. @type {string | undefined} */
     let chosen;
     const set = api.vcard.set.bind(api.vcard);
@@ -26,9 +26,14 @@ export function privatePhotos({ api, env, session, state }) {
     // Converse has no hook for the vCard that it sends.
     const sendIQ = api.sendIQ;
     api.sendIQ = (stanza, ...options) => {
-        const data = chosen && elementOf(stanza).querySelector('vCard > PHOTO > BINVAL');
+        const iq = elementOf(stanza);
+        const data = chosen && iq.querySelector('vCard > PHOTO > BINVAL');
         if (data && data.textContent === chosen)
             data.after(elementOf(env.stx`<restricted xmlns="urn:eider:photo:0"/>`));
+
+        const name = iq.querySelector(':scope > vCard > FN');
+        if (name?.textContent && iq.getAttribute('to') === session.get('bare_jid'))
+            name.after(elementOf(env.stx`<restricted xmlns="urn:eider:names:0"/>`));
         return sendIQ(stanza, ...options);
     };
 }

@@ -46,6 +46,10 @@ const en = {
     incomingCall: 'Incoming call. Calls can be answered only in an app.',
     locationKept:
         'This file may reveal where it was recorded, and that cannot be removed. Send it anyway?',
+    locationInside:
+        'This file may contain photos that reveal where they were taken. Send it anyway?',
+    sendUnencrypted:
+        'This chat may be encrypted end to end, but what you send from here is not. The server can read it. Send it anyway?',
     nameKept: 'Only an administrator can change your name. Everything else was saved.',
     noPush: 'Notifications need an open page until an administrator turns on Web Push.',
 };
@@ -101,6 +105,10 @@ const LANGUAGES = {
         incomingCall: 'Eingehender Anruf. Anrufe lassen sich nur in einer App annehmen.',
         locationKept:
             'Diese Datei kann den Aufnahmeort verraten, und er lässt sich nicht entfernen. Trotzdem senden?',
+        locationInside:
+            'Diese Datei kann Fotos enthalten, die ihren Aufnahmeort verraten. Trotzdem senden?',
+        sendUnencrypted:
+            'Dieser Chat ist vielleicht verschlüsselt, aber der Server kann lesen, was von hier gesendet wird. Trotzdem senden?',
         nameKept: 'Den Namen kann nur die Administration ändern. Alles andere wurde gespeichert.',
         noPush: 'Benachrichtigungen brauchen eine offene Seite, bis die Administration Web Push einschaltet.',
     },
@@ -151,6 +159,10 @@ const LANGUAGES = {
         incomingCall: 'Llamada entrante. Solo se puede responder en una app.',
         locationKept:
             'Este archivo puede revelar dónde se grabó, y ese dato no se puede quitar. ¿Enviarlo de todos modos?',
+        locationInside:
+            'Este archivo puede contener fotos que revelan dónde se tomaron. ¿Enviarlo de todos modos?',
+        sendUnencrypted:
+            'Puede que este chat esté cifrado, pero el servidor podrá leer lo que envíes desde aquí. ¿Enviarlo de todos modos?',
         nameKept: 'Solo un administrador puede cambiar tu nombre. Lo demás se ha guardado.',
         noPush: 'Las notificaciones requieren la página abierta hasta que un administrador active Web Push.',
     },
@@ -201,6 +213,10 @@ const LANGUAGES = {
         incomingCall: 'Appel entrant. Seule une application permet de répondre.',
         locationKept:
             'Ce fichier peut révéler le lieu de la prise de vue, qui ne peut pas être effacé. L’envoyer quand même ?',
+        locationInside:
+            'Ce fichier peut contenir des photos qui révèlent le lieu de la prise de vue. L’envoyer quand même ?',
+        sendUnencrypted:
+            'Cette discussion est peut-être chiffrée, mais le serveur pourra lire ce que vous envoyez d’ici. Envoyer quand même ?',
         nameKept: 'Seul un administrateur peut changer votre nom. Le reste a été enregistré.',
         noPush: 'Les notifications exigent une page ouverte tant qu’un administrateur n’a pas activé Web Push.',
     },
@@ -246,6 +262,8 @@ const LANGUAGES = {
         call: '通话',
         incomingCall: '来电。只能在应用中接听。',
         locationKept: '此文件可能包含拍摄地点，且无法移除。仍要发送吗？',
+        locationInside: '此文件中的照片可能包含拍摄地点。仍要发送吗？',
+        sendUnencrypted: '此聊天可能已加密，但服务器可以读取您从这里发送的内容。仍要发送吗？',
         nameKept: '只有管理员可以更改您的姓名。其他内容已保存。',
         noPush: '在管理员开启 Web Push 之前，只有页面打开时才能收到通知。',
     },
