@@ -17,7 +17,7 @@ use eider_storage::{AccountId, Position, PushDue, Timestamp};
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, FullJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::{carbons, stanza_id};
+use eider_xmpp::payload::{carbons, offline, stanza_id};
 use eider_xmpp::stanza::{IqType, Kind, MessageType, Stanza, error_reply};
 use smallvec::SmallVec;
 
@@ -319,6 +319,11 @@ impl LocalDelivery {
 
     /// Tells the sender that no session took a stanza.
     pub fn bounce_undelivered(&self, stanza: &Stanza) {
+        // An offline recipient causes no error either, so this one would reveal that there was a session.
+        if offline::is_dropped_silently(stanza) {
+            return;
+        }
+
         // A room removes an occupant who answers a private message with `service-unavailable`, but forwards a temporary error.
         let condition = if stanza.has("x", ns::MUC_USER) && !is_groupchat(stanza) {
             StanzaCondition::ResourceConstraint

@@ -2,7 +2,7 @@
 
 use crate::ns;
 use crate::payload::{hints, visible};
-use crate::stanza::{MessageType, Stanza};
+use crate::stanza::{Kind, MessageType, Stanza};
 
 /// Whether a message must be stored until one of the recipient's clients has received it (XEP-0160 §3). It must be of type normal
 /// or chat, have no `<no-store/>` hint, and contain more than a chat state.
@@ -11,6 +11,17 @@ pub fn storable(stanza: &Stanza, kind: MessageType) -> bool {
         && !hints::no_store(stanza)
         && !visible::is_blank(stanza)
         && !is_archive_result(stanza)
+}
+
+/// Whether a message is dropped without an error if no client can take it. It is never stored, and its recipient would not notice
+/// it, so errors would let anybody poll whether she is online.
+pub fn is_dropped_silently(stanza: &Stanza) -> bool {
+    stanza.kind() == Kind::Message
+        && matches!(
+            stanza.message_type(),
+            MessageType::Chat | MessageType::Normal
+        )
+        && (visible::is_blank(stanza) || (hints::no_store(stanza) && !visible::has_content(stanza)))
 }
 
 /// A result of an archive query (XEP-0313) is of use only to the session that sent the query.

@@ -53,6 +53,18 @@ pub fn visible(stanza: &Stanza) -> Option<Visible> {
     }
 }
 
+/// Whether a message has text, a file, a call or an invitation. Unlike for [`visible`], an empty body does not count, because
+/// clients show nothing for it.
+pub fn has_content(stanza: &Stanza) -> bool {
+    stanza.children().any(|child| {
+        if child.is("body", ns::CLIENT) || child.is("subject", ns::CLIENT) {
+            !child.element().text().trim().is_empty()
+        } else {
+            part(&child).is_some()
+        }
+    })
+}
+
 /// Whether a message is a retraction (XEP-0424, XEP-0425). Its body is only a fallback, so it causes no visible notification.
 pub fn is_retraction(stanza: &Stanza) -> bool {
     stanza.kind() == Kind::Message && !stanza.is_error() && stanza.has("retract", ns::RETRACTION)

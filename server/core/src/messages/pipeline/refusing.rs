@@ -3,12 +3,13 @@
 use eider_config::{Config, Host};
 use eider_xmpp::error::{StanzaCondition, StanzaError};
 use eider_xmpp::jid::Jid;
-use eider_xmpp::payload::visible;
+use eider_xmpp::payload::{offline, visible};
 use eider_xmpp::stanza::{MessageType, Stanza, error_reply};
 
 use super::outgoing::Outgoing;
 use super::{Next, Pipeline, with_push};
 use crate::account::cache::CachedAccount;
+use crate::destination::Destination;
 use crate::messages::message::Message;
 use crate::messages::refusals::Reason;
 use crate::push::Wake;
@@ -74,8 +75,9 @@ impl Pipeline {
         }
     }
 
-    /// Refuses a message that no resource can get. The exception is a group chat message that a room sends to an offline user
-    /// whose device wants push notifications for that room. It is accepted, and only causes the notification.
+    /// Refuses a message that no resource can get, unless the error would reveal presence. Another exception is a group chat
+    /// message that a room sends to an offline user whose device wants push notifications for that room. It is accepted, and only
+    /// causes the notification.
     pub(super) fn refuse_or_wake(
         &self,
         host: &Host,
@@ -87,6 +89,14 @@ impl Pipeline {
         let is_from_backend = out.from.is_bare() && out.config.host(out.from.domain()).is_some();
         if is_from_backend && visible::is_transient(&stanza) {
             return Next::Deliver(Message::new(stanza, out.from.clone(), out.to.clone()));
+        }
+
+        // The sender keeps his archive row and carbons, or their absence would tell him as much as an error. Contacts are treated
+        // alike, because the recipient may be invisible. Backends and this server's services act on their errors.
+        let sender = Destination::of(out.config, out.from);
+        let needs_error = is_from_backend || matches!(sender, Destination::Component(..));
+        if !needs_error && offline::is_dropped_silently(&stanza) {
+            return self.only_sender_side(out, stanza);
         }
 
         let is_from_room = out.to.is_bare() && stanza.message_type() == MessageType::Groupchat;
