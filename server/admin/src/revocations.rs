@@ -39,7 +39,7 @@ use crate::hosts::restored::LostErasures;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 8] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 9] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
     (RevocationKind::TemporaryRooms, 100_000),
@@ -48,6 +48,7 @@ const ENTRIES_MAX: [(RevocationKind, usize); 8] = [
     (RevocationKind::Items, 100_000),
     (RevocationKind::Files, 100_000),
     (RevocationKind::Names, 200_000),
+    (RevocationKind::RoomAddresses, 100_000),
 ];
 /// The file is written again, and the limits are applied, when this many lines have been appended.
 const APPENDED_MAX: usize = 100_000;
@@ -93,15 +94,9 @@ impl Entries {
             if old.revocation.at >= new.revocation.at {
                 return;
             }
-            // A removed account must not get a replaced password or a revoked device back when it is enabled.
-            if let (Access::Account(old), Access::Account(new)) =
-                (&old.revocation.access, &mut new.revocation.access)
-                && new.password.is_none()
-            {
-                new.password.clone_from(&old.password);
-                new.devices.clone_from(&old.devices);
-            }
+            new.revocation.inherit(&old.revocation);
         }
+        new.revocation.expire(clock::timestamp());
         self.all.insert(key, new);
     }
 
@@ -191,7 +186,8 @@ async fn apply_entries(
     let erasures = Vec::from_iter(lost.extract_if(.., |one| one.is_host_erasure()));
     let erasures = LostErasures::find(storage, config, erasures, &times).await?;
 
-    let is_name = |one: &Revocation| RevocationKind::of(&one.subject) == RevocationKind::Names;
+    let name_kinds = [RevocationKind::Names, RevocationKind::RoomAddresses];
+    let is_name = |one: &Revocation| name_kinds.contains(&RevocationKind::of(&one.subject));
     let names = lost.iter().filter(|one| Mark::holds_name(one)).count();
     let is_undone =
         |one: &mut Revocation| !is_name(one) && undo_since.is_some_and(|since| one.at >= since);

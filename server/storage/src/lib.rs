@@ -176,8 +176,9 @@ pub use revocations::{
     read_replaced,
 };
 pub use rooms::{
-    MembershipFilter, RoomAffiliation, RoomFound, RoomGone, RoomMembership, RoomOccupant,
-    RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed, UNTIL_NEXT_MESSAGE,
+    MembershipFilter, ROOM_HELD_MICROS, RoomAffiliation, RoomFound, RoomGone, RoomMembership,
+    RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, Rooms, RoomsListed,
+    UNTIL_NEXT_MESSAGE,
 };
 pub use roster::{
     Expect, PendingRequest, ROSTER_FULL, Roster, RosterChange, RosterItem, RosterSnapshot,

@@ -7,6 +7,7 @@
 
 mod access;
 mod accounts;
+mod addresses;
 mod bookmarks;
 mod contacts;
 mod details;
@@ -48,7 +49,7 @@ pub(crate) use self::viewers::record_viewers;
 use crate::access::ADD_LOGOUT;
 use crate::postgres::NOW_US;
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
-use crate::{AccountId, Cause, Error, Timestamp, short_digest};
+use crate::{AccountId, Cause, Error, ROOM_HELD_MICROS, Timestamp, short_digest};
 
 /// The key of `meta` with the salt for the keys that stand for names.
 pub const NAME_SALT_KEY: &str = "name_salt";
@@ -72,6 +73,33 @@ pub struct Revocation {
     pub subject: String,
     pub at: Timestamp,
     pub access: Access,
+}
+
+impl Revocation {
+    /// Takes over from an earlier revocation of the subject what could no longer be read after its removal.
+    pub fn inherit(&mut self, earlier: &Revocation) {
+        match (&mut self.access, &earlier.access) {
+            // A removed account must not get a replaced password or a revoked device back when it is enabled.
+            (Access::Account(new), Access::Account(old)) if new.password.is_none() => {
+                new.password.clone_from(&old.password);
+                new.devices.clone_from(&old.devices);
+            }
+            (Access::RoomAddress(new), Access::RoomAddress(old)) if new.is_destroyed => {
+                new.address.clone_from(&old.address);
+            }
+            _ => {}
+        }
+    }
+
+    /// Drops the address of a destroyed room once its reservation has ended.
+    pub fn expire(&mut self, now: Timestamp) {
+        if let Access::RoomAddress(room) = &mut self.access
+            && room.is_destroyed
+            && self.at.0.saturating_add(ROOM_HELD_MICROS) < now.0
+        {
+            room.address = None;
+        }
+    }
 }
 
 /// Identifies an account, a room or a pubsub node in any copy of the database.
@@ -245,6 +273,7 @@ pub trait Revocations: Sql {
                 Some(extra_uses.map_or(Access::Nothing, Access::ExtraUses))
             }
             Some(Subject::Room(room)) => Some(rooms::read_room(self, room).await?),
+            Some(Subject::RoomAddress(room)) => addresses::read(self, room).await?,
             Some(Subject::Autojoin(account)) => bookmarks::read_joined(self, account).await?,
             Some(Subject::Member(room, member)) => rooms::read_member(self, room, member).await?,
             Some(Subject::Affiliate(node, member)) => {
@@ -469,9 +498,7 @@ impl Plan {
                     return Ok(None);
                 }
             }
-            (Some(Subject::Token(id)), Access::Nothing) => {
-                plan.revoke_token(id, token_name(sql, id).await?);
-            }
+            (Some(Subject::Token(id)), Access::Nothing) => plan.revoke_token(sql, id).await?,
             (Some(Subject::Logout(id, expiry)), Access::Nothing) => plan.end_session(id, expiry),
             (Some(Subject::Meta(key)), Access::Jwts { until, salt }) => {
                 plan.revoke_jwts(key, until, salt);
@@ -490,6 +517,9 @@ impl Plan {
             }
             (Some(Subject::Room(room)), access @ (Access::Room { .. } | Access::Destroyed)) => {
                 rooms::reduce_room(sql, room, access, &mut plan).await?;
+            }
+            (Some(Subject::RoomAddress(_)), Access::RoomAddress(address)) => {
+                address.reserve(sql, revocation.at, &mut plan).await?;
             }
             (Some(Subject::Autojoin(account)), Access::Only(joined)) => {
                 bookmarks::stop_joining(sql, account, (joined, revocation.at), &mut plan).await?;
@@ -532,9 +562,11 @@ impl Plan {
     }
 
     /// The time is recorded even without the token, so that a declaration does not create it again.
-    fn revoke_token(&mut self, id: &str, name: Option<String>) {
+    async fn revoke_token<S: Sql + ?Sized>(&mut self, sql: &S, id: &str) -> Result<(), Error> {
+        let name = token_name(sql, id).await?;
         self.add(statement!("DELETE FROM api_token WHERE id = $1", id));
         self.revoked.extend(name.map(Revoked::ApiToken));
+        Ok(())
     }
 
     fn end_session(&mut self, id: &str, expires_at: Timestamp) {

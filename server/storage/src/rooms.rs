@@ -9,6 +9,8 @@ use crate::{AccountId, Cause, Error, HookEvent, Position, Timestamp};
 /// A placeholder for an archive position in a room's configuration, which the room replaces at its next message. The position is
 /// unknown to a command or a restore, which can run while the server is stopped.
 pub const UNTIL_NEXT_MESSAGE: i64 = i64::MAX;
+/// How long the name of a destroyed room stays reserved.
+pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
 
 /// What a room's owners have set, and its subject.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -184,6 +186,9 @@ pub struct RoomGone {
 
 /// The table `room_gone` has no column for [`RoomGone::owner`], so that is stored in `meta`, as `UNTIL JID`.
 impl RoomGone {
+    /// The reason for a room that nobody has destroyed.
+    pub const LOST: &str = "this room was lost when the server was restored from a backup";
+
     /// The key in `meta`.
     pub(crate) fn owner_key(service: &str, name: &str) -> String {
         format!("room_destroyed_by/{name}@{service}")

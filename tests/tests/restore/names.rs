@@ -1,16 +1,27 @@
-//! A restore frees no name of an account that it loses, because other servers still trust the address.
+//! A restore frees no name of an account or a room that it loses, because other servers still trust the address.
 
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
 
-use super::removals::{invite, register};
+use super::removals::{invite, log_in, register};
 use super::{CONFIG, PASSWORD, back_up, file, restore};
 use crate::commands::{refused, run};
+
+async fn admits(server: &Server, user: &str, room: &str) -> Result<bool> {
+    let mut client = log_in(server, user).await?;
+    let own = format!("{room}/{user}");
+    let join =
+        format!("<presence to='{own}'><x xmlns='http://jabber.org/protocol/muc'/></presence>");
+    client.send(join.as_bytes()).await?;
+    let answer = client.until(|node| node.attr("from") == Some(&own)).await?;
+    Ok(answer.attr("type") != Some("error"))
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
     let server = Server::start(Kind::Eider, CONFIG)?;
     run(&server, "user add anna@localhost", PASSWORD).await?;
+    run(&server, "user add bert@localhost", PASSWORD).await?;
     let backup = back_up(&server, "backup").await?;
     server.terminate()?;
     for command in [
@@ -25,16 +36,38 @@ async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
         "user remove reused@localhost",
         "user release reused@localhost",
         "user add reused@localhost",
+        "room create handed@conference.localhost --owner bert@localhost --member anna@localhost",
+        "room set handed@conference.localhost --owner anna@localhost --none bert@localhost",
+        "room create orphan@conference.localhost --owner dagmar@localhost",
+        "room create ended@conference.localhost --owner bert@localhost",
+        "room destroy ended@conference.localhost",
     ] {
         run(&server, command, PASSWORD).await?;
     }
-    ensure!(!std::fs::read_to_string(file(&server))?.contains("carla"));
+    let lines = std::fs::read_to_string(file(&server))?;
+    ensure!(!lines.contains("carla") && !lines.contains("handed"));
 
     // Undoing an accident brings no account back that the backup lacks, so it frees no name either.
     std::fs::remove_file(server.directory.join("data/eider.sqlite"))?;
     let said = restore(&server, &backup, &["--undo-since", "2020-01-01T00:00:00Z"])?;
     ensure!(said.contains("names that are held: 4"), "{said}");
+    ensure!(
+        said.contains("handed@conference.localhost is new"),
+        "{said}"
+    );
     server.run()?;
+    for (user, name, is_free) in [
+        ("bert", "handed", false),
+        ("bert", "orphan", false),
+        ("bert", "ended", false),
+        ("anna", "handed", true),
+    ] {
+        let room = format!("{name}@conference.localhost");
+        assert_eq!(admits(&server, user, &room).await?, is_free, "{name}");
+    }
+    let create = "room create orphan@conference.localhost --owner bert@localhost";
+    run(&server, create, "").await?;
+
     let token = invite(&server, "9")?;
     for (name, is_free) in [
         ("carla", false),

@@ -333,6 +333,12 @@ pub(super) async fn read_room(
     let (record, rows) = match storage.room_find(service, name, clock::timestamp()).await? {
         Some(RoomFound::Room(record, rows, _)) => (record, rows),
         None if claim.is_none() => return Ok(Holder::Nothing),
+        // A restore reserves the name of a lost room against users, not against its declaration.
+        Some(RoomFound::Gone(gone))
+            if claim.is_none() && gone.reason.as_deref() == Some(eider_storage::RoomGone::LOST) =>
+        {
+            return Ok(Holder::Nothing);
+        }
         _ => {
             let is_claimed = claim.is_some();
             return Ok(Holder::Gone { is_claimed });

@@ -12,6 +12,13 @@ pub(super) fn held_names(count: usize) -> Option<String> {
     })
 }
 
+fn describe_lost(room: &str) -> String {
+    format!(
+        "the room {room} is newer than the backup, so it is lost, and its name is reserved for 30 days; its owner or \
+         `eider room create` can create it again"
+    )
+}
+
 pub(super) fn describe(revoked: Revoked) -> String {
     match revoked {
         Revoked::ApiToken(name) => {
@@ -50,6 +57,7 @@ pub(super) fn describe(revoked: Revoked) -> String {
         Revoked::RoomSubject(room) => deleted_again(&format!("the subject of {room}")),
         Revoked::Report(id) => format!("the report {id} was closed after the backup, and stays so"),
         Revoked::Room(room) => describe_destroyed(&room),
+        Revoked::LostRoom(room) => describe_lost(&room),
         Revoked::RoomSettings {
             room,
             has_new_password,

@@ -59,6 +59,7 @@ fn phrase(revoked: Revoked) -> String {
         Revoked::Viewers(group) => ("the hiding of the group", group),
         Revoked::Files(of) => ("the deletion of files of", of),
         Revoked::Room(room) => ("the destruction of the room", room),
+        Revoked::LostRoom(room) => ("the reservation of the name of", room),
         Revoked::RoomSettings { room, .. } => ("the new settings of the room", room),
         Revoked::RoomSubject(room) => ("the removal of the subject of", room),
         Revoked::Member { room, jid, now, .. } => {

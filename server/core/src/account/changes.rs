@@ -20,6 +20,7 @@ use eider_base::tasks;
 use eider_base::tasks::run_to_completion;
 use eider_config::Config;
 use eider_net::stream::Kick;
+pub use eider_storage::ROOM_HELD_MICROS;
 use eider_storage::{AccountId, Cause, Credentials, HookEvent, ScramKeys, StatusUpdate, Storage};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::sasl;
@@ -43,9 +44,6 @@ use crate::push::Push;
 use crate::roster::Rosters;
 use crate::sessions::control::Control;
 use crate::sessions::{SessionHandle, Sessions};
-
-/// How long the name of a destroyed room stays reserved.
-pub const ROOM_HELD_MICROS: i64 = 30 * 24 * 3_600 * 1_000_000;
 
 /// The normalised name of an account on a local host.
 #[derive(Debug, Clone, PartialEq, Eq)]

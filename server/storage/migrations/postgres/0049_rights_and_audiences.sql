@@ -107,6 +107,13 @@ BEGIN
         changed := 'account ' || old.id || ' ' || old.created_at;
     ELSIF TG_TABLE_NAME = 'meta' THEN
         changed := 'list ' || old.key;
+    ELSIF TG_NAME = 'revocation_of_new_address' THEN
+        SELECT 'address ' || new.id || ' ' || new.created_at INTO changed
+            WHERE NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from');
+    ELSIF TG_NAME IN ('revocation_of_address', 'revocation_of_former_address') THEN
+        changed := 'address ' || old.id || ' ' || old.created_at;
+    ELSIF TG_TABLE_NAME = 'room_affiliation' THEN
+        SELECT 'address ' || id || ' ' || created_at INTO changed FROM room WHERE id = old.room AND persistent = 1;
     ELSIF TG_TABLE_NAME = 'room' THEN
         -- Temporary rooms come and go, so their subjects have a limit of their own.
         changed := CASE old.persistent WHEN 1 THEN 'room ' ELSE 'temporary ' END || old.id || ' ' || old.created_at;
@@ -149,6 +156,17 @@ CREATE TRIGGER revocation_of_link_use AFTER UPDATE OF state, extra_uses ON invit
 CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room FOR EACH ROW
     WHEN (old.config <> new.config) EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room FOR EACH ROW EXECUTE FUNCTION record_revocation();
+-- A restore that loses a persistent room reserves its address for its owner.
+CREATE TRIGGER revocation_of_new_address AFTER INSERT ON room FOR EACH ROW
+    WHEN (new.persistent = 1) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_address AFTER UPDATE OF persistent ON room FOR EACH ROW
+    WHEN (old.persistent <> new.persistent) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_former_address AFTER DELETE ON room FOR EACH ROW
+    WHEN (old.persistent = 1) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_owner AFTER UPDATE OF affiliation ON room_affiliation FOR EACH ROW
+    WHEN ((old.affiliation = 'owner') <> (new.affiliation = 'owner')) EXECUTE FUNCTION record_revocation();
+CREATE TRIGGER revocation_of_former_owner AFTER DELETE ON room_affiliation FOR EACH ROW
+    WHEN (old.affiliation = 'owner') EXECUTE FUNCTION record_revocation();
 -- The end of a block counts too, so that an older record cannot bring the block back.
 CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists, archive_preferences ON account FOR EACH ROW
     WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists

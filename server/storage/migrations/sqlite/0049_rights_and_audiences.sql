@@ -159,6 +159,39 @@ CREATE TRIGGER revocation_of_destroyed AFTER DELETE ON room BEGIN
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
+-- A restore that loses a persistent room reserves its address for its owner.
+CREATE TRIGGER revocation_of_new_address AFTER INSERT ON room
+WHEN new.persistent = 1 AND NOT EXISTS (SELECT 1 FROM meta WHERE key = 'copied_from') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'address ' || new.id || ' ' || new.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_address AFTER UPDATE OF persistent ON room WHEN old.persistent <> new.persistent BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'address ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_former_address AFTER DELETE ON room WHEN old.persistent = 1 BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'address ' || old.id || ' ' || old.created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        WHERE true ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_owner AFTER UPDATE OF affiliation ON room_affiliation
+WHEN (old.affiliation = 'owner') <> (new.affiliation = 'owner') BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'address ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM room WHERE id = old.room AND persistent = 1 ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
+CREATE TRIGGER revocation_of_former_owner AFTER DELETE ON room_affiliation WHEN old.affiliation = 'owner' BEGIN
+    INSERT INTO revocation (subject, at)
+        SELECT 'address ' || id || ' ' || created_at, CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)
+        FROM room WHERE id = old.room AND persistent = 1 ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
+END;
+
 -- A local member is named by her account, so nothing is recorded for the affiliations that go with an account or a room.
 CREATE TRIGGER revocation_of_member AFTER DELETE ON room_affiliation
 WHEN old.affiliation <> 'none' OR old.nodes IS NOT NULL OR (' ' || old.hats || ' ' LIKE '% muted %') BEGIN

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::addresses::RoomAddress;
 use super::hosts::HostsAccess;
 use super::policies::Policy;
 use crate::Timestamp;
@@ -13,7 +14,8 @@ use crate::Timestamp;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token, console session or link has ended, the file is deleted, or the block list's account is gone.
+    /// The API token, console session or link has ended, the file is deleted, the block list's account is gone, or the room
+    /// has become temporary.
     Nothing,
     /// How often a link can be used after its next use.
     ExtraUses(u32),
@@ -35,6 +37,7 @@ pub enum Access {
         /// A digest of its password.
         password: Option<i64>,
     },
+    RoomAddress(RoomAddress),
     /// The room, the host, the pubsub content or the detail no longer exists.
     Destroyed,
     Member {
@@ -135,6 +138,8 @@ pub enum Revoked {
     Files(String),
     /// A destroyed room was closed.
     Room(String),
+    /// The address of a room that the database lacks was reserved.
+    LostRoom(String),
     RoomSettings {
         room: String,
         has_new_password: bool,

@@ -12,6 +12,7 @@
 //! | `viewers HOST ID` | Who sees a shared group |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's privacy choices with its roster groups, and its former contacts |
 //! | `room ROOM`, `temporary ROOM` | A persistent or a temporary room, and its settings |
+//! | `address ROOM` | The address and the owner of a persistent room |
 //! | `autojoin ACCOUNT` | The rooms that an account's bookmarks join |
 //! | `member ROOM ACCOUNT`, `member ROOM ADDRESS` | The affiliation and mute of an account, a remote user or a domain |
 //! | `node NODE ACCOUNT`, `node NODE ADDRESS` | An affiliation and subscription in a pubsub node |
@@ -52,6 +53,8 @@ pub enum RevocationKind {
     Files,
     /// The names of new accounts, which a restore holds if it loses these.
     Names,
+    /// The same for persistent rooms.
+    RoomAddresses,
 }
 
 impl RevocationKind {
@@ -60,6 +63,7 @@ impl RevocationKind {
             Some("room" | "member" | "groups" | "viewers" | "node" | "access" | "autojoin") => {
                 RevocationKind::Memberships
             }
+            Some("address") => RevocationKind::RoomAddresses,
             Some("temporary") => RevocationKind::TemporaryRooms,
             Some("blocks" | "contacts") => RevocationKind::Contacts,
             Some("message" | "chat" | "cleared") => RevocationKind::Messages,
@@ -84,6 +88,7 @@ pub(super) enum Subject<'a> {
     Hosts,
     ErasedHost,
     Room(Stamp),
+    RoomAddress(Stamp),
     Autojoin(Stamp),
     Member(Stamp, Member<'a>),
     Affiliate(Stamp, Member<'a>),
@@ -123,6 +128,7 @@ impl Subject<'_> {
             ["list", HOSTS_VERSION_KEY] => Subject::Hosts,
             ["host", _] => Subject::ErasedHost,
             ["room" | "temporary", id, at] => Subject::Room(stamp(id, at)?),
+            ["address", id, at] => Subject::RoomAddress(stamp(id, at)?),
             ["autojoin", id, at] => Subject::Autojoin(stamp(id, at)?),
             ["member", room, at, address] => {
                 Subject::Member(stamp(room, at)?, Member::Address(address))

@@ -8,8 +8,9 @@
 //! to store with the change.
 
 use eider_storage::{
-    ArchiveFilter, Cause, Direction, Error, MembershipFilter, PageRequest, RoomAffiliation,
-    RoomFound, RoomGone, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription, RoomsListed,
+    ArchiveFilter, Cause, Direction, Error, MembershipFilter, PageRequest, Revocation,
+    RoomAffiliation, RoomFound, RoomGone, RoomOccupant, RoomRecord, RoomSettings, RoomSubscription,
+    RoomsListed,
 };
 
 use super::*;
@@ -118,6 +119,35 @@ pub async fn room_life(bench: &mut Bench) {
     let all = ArchiveFilter::default();
     let found = s.archive_query(other, &all, &page).await.unwrap();
     assert_eq!(found.rows, []);
+
+    a_lost_room_is_reserved_for_its_owner(s, other).await;
+}
+
+async fn a_lost_room_is_reserved_for_its_owner(s: &Arc<dyn Storage>, coven: AccountId) {
+    s.meta_set("stanza_id_key", b"secret").await.unwrap();
+    let persistent = RoomSettings {
+        persistent: true,
+        ..settings("{}")
+    };
+    let changed = s.room_change(coven, Some(&persistent), &[], &[]);
+    changed.await.unwrap();
+    let mut times = s.revocation_times(None).await.unwrap().into_iter();
+    let (subject, at) = times.find(|one| one.0.starts_with("address ")).unwrap();
+    let access = s.revocation_access(&subject).await.unwrap().unwrap();
+    let lost = Revocation {
+        subject,
+        at,
+        access,
+    };
+    assert_eq!(s.revocation_effects(&lost).await.unwrap(), []);
+
+    let destroyed = s.room_destroy(coven, None, &[], Cause::Request);
+    assert!(destroyed.await.unwrap());
+    s.revocation_apply(&lost, Cause::Consequence).await.unwrap();
+    let Some(RoomFound::Gone(gone)) = find(s, "coven", at).await else {
+        panic!("the name is free");
+    };
+    assert_eq!(gone.owner.as_deref(), Some("bob@example.org"));
 }
 
 /// One batch of a sweep cannot finish 40 rooms. Half of them have no archive, and must not make the sweep report that nothing is
