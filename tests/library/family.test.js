@@ -462,20 +462,32 @@ describe("a family", { concurrency: 4 }, () => {
     await equals(names, ["Dora Berg", "Dora Berg", "Dora Berg"]);
   });
 
-  test("an owner who leaves a public group that she never chose to join has no unread messages there", async (t) => {
-    const [bert] = await people(t, server, "bert");
-    const [address, group] = [await server.addUser("founder"), "square@conference.localhost"];
-    await server.command("room", "create", group, "membersonly=0", "--owner", address);
-    await bert.chat.groups.join(group);
-    await bert.say(group, "hello");
-    const anna = await deviceOf(t, { server, address });
-    await equals(() => anna.summary(group).unread, 1);
-    await anna.chat.groups.leave(group);
-    await equals(
-      () => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]),
-      [true, true, 0],
-    );
-  });
+  const moments = {
+    "before her session begins to join": (device, group) =>
+      new Promise((resolve) =>
+        device.chat.conversations.subscribe(() => device.summary(group) && resolve()),
+      ),
+    "after it has joined": (device, group) =>
+      eventually(() => device.sent.some((frame) => frame.includes(`to="${group}/`))),
+  };
+  for (const [number, [moment, waitFor]] of Object.entries(moments).entries()) {
+    test(`an owner who leaves a public group ${moment} has no unread messages there`, async (t) => {
+      const [bert] = await people(t, server, "bert");
+      const address = await server.addUser(`founder${number}`);
+      const group = `square${number}@conference.localhost`;
+      await server.command("room", "create", group, "membersonly=0", "--owner", address);
+      await bert.chat.groups.join(group);
+      await bert.say(group, "hello");
+      const anna = await deviceOf(t, { server, address });
+      await waitFor(anna, group);
+      assert.equal(anna.summary(group).unread, 1);
+      await anna.chat.groups.leave(group);
+      await equals(
+        () => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]),
+        [true, true, 0],
+      );
+    });
+  }
 
   test("a group's last owner has a successor, and a timeline can show who has joined or left", async (t) => {
     const [anna, bert, carla] = await people(t, server, "anna", "bert", "carla");

@@ -189,9 +189,14 @@ export class GroupActions {
         // An invitation can name any address, so it does not prove that this is a group.
         const group = this.#groups.find(to);
         if (!group || !to.includes('@')) return;
+        // A join that is under way would otherwise follow the leaving, and undo it.
+        if (group.isLocal && group.wantsJoin) await group.ready(connection).catch(ignoreRefusal);
+        await group.whileLeaving(() => this.#withdraw(connection, group));
+    }
+
+    /** @param {Connection} connection @param {Group} group */
+    async #withdraw(connection, group) {
         if (group.isLocal) {
-            // A join that is under way would otherwise follow the leaving, and undo it.
-            if (group.wantsJoin) await group.ready(connection).catch(ignoreRefusal);
             const hasResigned = await resign(connection, group);
             const isMember = group.membership === 'occupant' || group.membership === 'invited';
             // The server learns that a member has left when her bookmark stops joining.
@@ -203,7 +208,7 @@ export class GroupActions {
         }
         const unsubscribe = xml('unsubscribe', { xmlns: ns.MUCSUB });
         if (group.isSubscribed)
-            await connection.request('set', unsubscribe, to).catch(ignoreRefusal);
+            await connection.request('set', unsubscribe, group.address).catch(ignoreRefusal);
         await this.#forget(connection, group);
     }
 

@@ -64,6 +64,7 @@ export class Group {
     #joined;
     /** Since this time, the session has been in the group, and `hidesNames` has not changed. */
     #followedSince = 0;
+    #isLeaving = false;
 
     /** @param {import('../session.js').Session} session @param {import('./groups.js').Groups} groups @param {string} address */
     constructor(session, groups, address) {
@@ -118,7 +119,7 @@ export class Group {
         const isUnrecorded = bookmark
             ? isNeutral(nickname) && !hidesNames && !bookmark.getChildText('nick')
             : this.#facts.hasWritten;
-        return Boolean(isUnrecorded) && this.wantsJoin;
+        return Boolean(isUnrecorded) && this.wantsJoin && !this.#isLeaving;
     }
 
     get isLocal() {
@@ -233,6 +234,15 @@ export class Group {
     update() {
         if (!this.wantsJoin) this.#leave();
         else if (!this.#joined || this.#joined.error) this.#stay.schedule();
+    }
+
+    /** Until the bookmark says that the user has left, a join or its bookmark would undo that. @param {() => Promise<void>} work */
+    async whileLeaving(work) {
+        this.#isLeaving = true;
+        await work().finally(() => {
+            this.#isLeaving = false;
+            this.update();
+        });
     }
 
     /** Takes the nickname that the user has chosen on another device. @param {string} nickname */
@@ -512,7 +522,7 @@ export class Group {
         try {
             // This fails for a group that no longer exists, which the join would create.
             await this.describe(connection).catch(expectReturn);
-            if (!this.wantsJoin) return;
+            if (!this.wantsJoin || this.#isLeaving) return;
             await this.join(connection).catch(expectReturn);
             // The user may have left meanwhile.
             if (!this.wantsJoin) this.#leave();
