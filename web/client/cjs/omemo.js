@@ -1316,13 +1316,16 @@ var writeMark = (connection, id, since) => (0, import_chunk_LDSE47Y2.publishPriv
   (0, import_chunk_LDSE47Y2.export_xml)("item", { id }, (0, import_chunk_LDSE47Y2.export_xml)("encrypted", { xmlns: import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS, since }))
 );
 var deleteMark = (connection, id) => connection.request("set", (0, import_chunk_LDSE47Y2.pubsub)((0, import_chunk_LDSE47Y2.export_xml)("retract", { node: import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS }, (0, import_chunk_LDSE47Y2.export_xml)("item", { id }))));
-var marksOf = (stanza) => ((0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS)?.getChildren("item") ?? []).map((item) => ({
+var marksOf = (stanza) => ((0, import_chunk_LDSE47Y2.eventOf)(stanza, import_chunk_NN3KIIYZ.EIDER_OMEMO_MARKS)?.getChildElements() ?? []).map((item) => ({
   address: item.attrs.id ?? "",
   since: sinceOf(item)
 }));
 var CONVERSATIONS_MAX = 5e3;
 var PAGE_ROWS = 250;
-var REMOTE_PAGES_MAX = 20;
+var NEWEST_MESSAGES = 50;
+var PAGES_MAX = 20;
+var BEFORE_ANY_CHOICE = 1;
+var isEncryptedRow = ({ record, stanza }) => record?.kind === "message" && stanza?.getChild("encrypted", OMEMO)?.getChild("payload");
 var canEncrypt = (group) => Boolean(group.showsAddresses) && !group.isPublic;
 var Conversations = class {
   #base;
@@ -1335,6 +1338,11 @@ var Conversations = class {
   #describing = /* @__PURE__ */ new Map();
   /** The conversations for which `hasWritten` is being stored. @type {Set<string>} */
   #storingWritten = /* @__PURE__ */ new Set();
+  /**
+   * The conversations whose mark was ensured on a connection.
+   * @type {Map<string, Connection>}
+   */
+  #ensured = /* @__PURE__ */ new Map();
   #sharing;
   /** @param {import('./cipher.js').Base} base */
   constructor(base) {
@@ -1346,6 +1354,7 @@ var Conversations = class {
       if (!session.isFromAccount(stanza)) return;
       for (const { address, since } of marksOf(stanza)) {
         this.#searched.delete(address);
+        if (!since) this.#ensured.delete(address);
         this.#noteMark(address, since).catch(tools.logUnexpected);
       }
     });
@@ -1373,7 +1382,7 @@ var Conversations = class {
     await group?.ready(connection);
     if ((0, import_chunk_LDSE47Y2.resourceOf)(address) || group && !canEncrypt(group)) return false;
     const [page, since] = await Promise.all([
-      this.#lastWrittenPage(connection, address).catch(tools.ignoreRefusal),
+      this.#newestRows(connection, address).catch(tools.ignoreRefusal),
       readMark(connection, address)
     ]);
     const includesOwn = !this.get(address);
@@ -1386,20 +1395,28 @@ var Conversations = class {
     return this.isEncrypted(address);
   }
   /**
-   * The newest page that has a written message. A few calls fill a page.
+   * The rows back to the oldest of the newest written messages, or to an encrypted one. Markers and calls can fill many pages.
    * @param {Connection} connection
    * @param {string} address
    */
-  async #lastWrittenPage(connection, address) {
+  async #newestRows(connection, address) {
     const { tools, groups } = this.#base;
-    const archive = new tools.Archive(connection, groups, address);
-    const pagesMax = groups.find(address)?.isLocal === false ? REMOTE_PAGES_MAX : Infinity;
+    const archive = new tools.Archive(connection, groups, address, { withReaders: true });
+    const isRemote = groups.find(address)?.isLocal === false;
+    const rows = [];
+    let written = 0;
     let page = await archive.rawPage({ before: "", asksAboutHidden: true });
     for (let pages = 1; ; pages++) {
-      if (page.isComplete || page.rows.some(({ record }) => record && (0, import_chunk_LDSE47Y2.isWritten)(record)))
-        return page;
-      const before = page.rows[0].id;
-      if (pages >= pagesMax) return { ...page, hiddenHistory: "encrypted" };
+      for (const row of [...page.rows].reverse()) {
+        rows.unshift(row);
+        if (row.record && (0, import_chunk_LDSE47Y2.isWritten)(row.record) && ++written === NEWEST_MESSAGES)
+          return { rows };
+      }
+      if (page.isComplete || page.rows.some(isEncryptedRow))
+        return { rows, hiddenHistory: page.hiddenHistory };
+      if (pages >= PAGES_MAX && isRemote) return { rows, hiddenHistory: "encrypted" };
+      if (pages >= PAGES_MAX && written > 0) return { rows };
+      const before = rows[0].id;
       page = await archive.rawPage({ before, max: PAGE_ROWS, asksAboutHidden: true });
     }
   }
@@ -1432,6 +1449,25 @@ var Conversations = class {
     }
     await this.change(address, ({ offAt }) => ({ isShared: offAt === chosenAt }));
   }
+  /**
+   * Marks a conversation in which the user is sending an encrypted message, because the archive can lose that message. After a
+   * failure, only her next message tries again: a later attempt could follow her turning encryption off on another device.
+   * @param {Connection} connection
+   * @param {string} address
+   */
+  async ensureMark(connection, address) {
+    const known = this.get(address);
+    if (this.#ensured.get(address) === connection || known?.offAt && !known.isShared) return;
+    this.#ensured.set(address, connection);
+    try {
+      if (await readMark(connection, address)) return;
+      if (this.isEncrypted(address)) await writeMark(connection, address, BEFORE_ANY_CHOICE);
+      else this.#ensured.delete(address);
+    } catch (error) {
+      this.#ensured.delete(address);
+      this.#base.tools.logUnexpected(error);
+    }
+  }
   /** A mark counts only once, because the clock of its writer can be ahead. @param {string} address @param {number} [since] */
   async #noteMark(address, since) {
     if (!since || since === this.get(address)?.markedAt) return;
@@ -1439,11 +1475,12 @@ var Conversations = class {
     if (this.isEncrypted(address)) await this.change(address, () => ({ markedAt: since }));
   }
   /** @param {MessageRecord} record @param {Element} stanza @param {{includesOwn?: boolean}} options */
-  async note({ conversation, kind, sender, time }, stanza, { includesOwn } = {}) {
+  async note(record, stanza, { includesOwn } = {}) {
     const { session, vault } = this.#base;
+    const { conversation, sender, time } = record;
     const encrypted = stanza.getChild("encrypted", OMEMO);
     const isFromThisDevice = encrypted?.getChild("header")?.attrs.sid === `${vault.keys.get()?.id}`;
-    if (kind !== "message" || !encrypted?.getChild("payload")) return;
+    if (!isEncryptedRow({ record, stanza })) return;
     if (!isFromThisDevice || includesOwn) await this.#turnOn(conversation, time);
     if (sender === session.account) this.noteWritten(conversation);
   }
@@ -3762,6 +3799,7 @@ var Sender = class {
       ]);
       return sealed;
     });
+    this.#conversations.ensureMark(connection, entry.to);
     return (0, import_chunk_LDSE47Y2.export_xml)(
       "message",
       { ...plain.attrs },

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_P5DEFA5A_exports = {};
-__export(chunk_P5DEFA5A_exports, {
+var chunk_SWW6BZCS_exports = {};
+__export(chunk_SWW6BZCS_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_P5DEFA5A_exports);
+module.exports = __toCommonJS(chunk_SWW6BZCS_exports);
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -1749,8 +1749,12 @@ var GroupActions = class {
     }
     const group = this.#groups.find(to);
     if (!group || !to.includes("@")) return;
+    if (group.isLocal && group.wantsJoin) await group.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
+    await group.whileLeaving(() => this.#withdraw(connection, group));
+  }
+  /** @param {Connection} connection @param {Group} group */
+  async #withdraw(connection, group) {
     if (group.isLocal) {
-      if (group.wantsJoin) await group.ready(connection).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
       const hasResigned = await resign(connection, group);
       const isMember = group.membership === "occupant" || group.membership === "invited";
       if (!hasResigned && isMember && !group.bookmark)
@@ -1760,7 +1764,7 @@ var GroupActions = class {
     }
     const unsubscribe = (0, import_chunk_LDSE47Y2.export_xml)("unsubscribe", { xmlns: import_chunk_NN3KIIYZ.MUCSUB });
     if (group.isSubscribed)
-      await connection.request("set", unsubscribe, to).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
+      await connection.request("set", unsubscribe, group.address).catch(import_chunk_NN3KIIYZ.ignoreRefusal);
     await this.#forget(connection, group);
   }
   /** @param {string} address @param {string} invitee */
@@ -2019,6 +2023,7 @@ var Group = class {
   #joined;
   /** Since this time, the session has been in the group, and `hidesNames` has not changed. */
   #followedSince = 0;
+  #isLeaving = false;
   /** @param {import('../session.js').Session} session @param {import('./groups.js').Groups} groups @param {string} address */
   constructor(session, groups, address) {
     this.address = address;
@@ -2060,7 +2065,7 @@ var Group = class {
   get needsBookmark() {
     const { bookmark, nickname, hidesNames } = this;
     const isUnrecorded = bookmark ? isNeutral(nickname) && !hidesNames && !bookmark.getChildText("nick") : this.#facts.hasWritten;
-    return Boolean(isUnrecorded) && this.wantsJoin;
+    return Boolean(isUnrecorded) && this.wantsJoin && !this.#isLeaving;
   }
   get isLocal() {
     return (0, import_chunk_LDSE47Y2.domainOf)(this.address) === this.#session.services?.rooms;
@@ -2150,6 +2155,14 @@ var Group = class {
   update() {
     if (!this.wantsJoin) this.#leave();
     else if (!this.#joined || this.#joined.error) this.#stay.schedule();
+  }
+  /** Until the bookmark says that the user has left, a join or its bookmark would undo that. @param {() => Promise<void>} work */
+  async whileLeaving(work) {
+    this.#isLeaving = true;
+    await work().finally(() => {
+      this.#isLeaving = false;
+      this.update();
+    });
   }
   /** Takes the nickname that the user has chosen on another device. @param {string} nickname */
   rename(nickname) {
@@ -2370,7 +2383,7 @@ var Group = class {
   async #enter(connection) {
     try {
       await this.describe(connection).catch(import_chunk_NN3KIIYZ.expectReturn);
-      if (!this.wantsJoin) return;
+      if (!this.wantsJoin || this.#isLeaving) return;
       await this.join(connection).catch(import_chunk_NN3KIIYZ.expectReturn);
       if (!this.wantsJoin) this.#leave();
     } catch (error) {
