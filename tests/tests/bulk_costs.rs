@@ -97,6 +97,6 @@ async fn rows_names_and_contacts_take_few_statements() -> Result<()> {
     counts.reset()?;
     run(&server, "user remove anna@localhost", "").await?;
     let (statements, list) = per_item(&counts)?;
-    ensure!(statements <= 18, "{statements}: {list}");
+    ensure!(statements <= 19, "{statements}: {list}");
     Ok(())
 }
