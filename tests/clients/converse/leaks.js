@@ -11,6 +11,8 @@ import { picture } from "./picture.js";
 const { succeed, until } = await import(`${process.cwd()}/../push/eider.js`);
 
 const CLASSIC = `${ORIGIN}/chat/classic`;
+/** While a dialog fades in, it cannot be dismissed. At the end, it takes the focus. */
+const OPEN_DIALOG = ".modal.show[aria-hidden=false]";
 const bytesOf = (text) => Buffer.from(text, "latin1");
 /** The chunk of EXIF data comes before the last one. */
 function photo() {
@@ -128,7 +130,7 @@ export async function checkFiles(romeo) {
       await click(page, ".show-profile");
       await click(page, "#profile-tab");
       await choose(page, "input[name=avatar_image]", "photo.png");
-      await page.type("#profile-tabpanel input[name=fn]", "Angelica");
+      await (await page.waitForSelector(`${OPEN_DIALOG} input[name=fn]`)).type("Angelica");
       await page.evaluate(() => {
         const { send } = WebSocket.prototype;
         WebSocket.prototype.send = function (text) {
@@ -164,7 +166,7 @@ export async function checkStrangers(romeo) {
   await succeed("user", "add", account);
   const phone = await person("converse-lawrence");
   const node = "urn:eider:omemo-conversations:0";
-  const mark = xml("encrypted", { xmlns: node, since: new Date().toISOString() });
+  const mark = xml("encrypted", { xmlns: node, since: Date.now() });
   const publish = xml("publish", { node }, xml("item", { id: address("converse-romeo") }, mark));
   await phone.client.iqCaller.set(
     xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, publish),
@@ -185,7 +187,7 @@ export async function checkStrangers(romeo) {
 
       await say(page, "In the clear");
       await shows(page, "converse-confirm-modal.show", "may be encrypted");
-      await click(page, "converse-confirm-modal.show [data-bs-dismiss=modal]");
+      await click(page, `converse-confirm-modal${OPEN_DIALOG} [data-bs-dismiss=modal]`);
       await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
       const field = await page.waitForSelector(".chat-textarea:enabled");
       assert.equal(await field.evaluate(({ value }) => value), "In the clear");
