@@ -464,9 +464,11 @@ describe("a family", { concurrency: 4 }, () => {
 
   const moments = {
     "before her session begins to join": (device, group) =>
-      new Promise((resolve) =>
-        device.chat.conversations.subscribe(() => device.summary(group) && resolve()),
-      ),
+      new Promise((resolve) => {
+        const check = () => device.summary(group)?.unread && resolve();
+        device.chat.conversations.subscribe(check);
+        check();
+      }),
     "after it has joined": (device, group) =>
       eventually(() => device.sent.some((frame) => frame.includes(`to="${group}/`))),
   };
@@ -480,7 +482,7 @@ describe("a family", { concurrency: 4 }, () => {
       await bert.say(group, "hello");
       const anna = await deviceOf(t, { server, address });
       await waitFor(anna, group);
-      assert.equal(anna.summary(group).unread, 1);
+      await equals(() => anna.summary(group)?.unread, 1);
       await anna.chat.groups.leave(group);
       await equals(
         () => ["left", "mayRejoin", "unread"].map((name) => anna.summary(group)[name]),
