@@ -5,7 +5,7 @@
 
 use async_trait::async_trait;
 
-use crate::sql::{Sql, statement};
+use crate::sql::{Row, Sql, statement};
 use crate::{AccountId, Error, PendingRequest, Timestamp};
 
 /// The limit for one account, which is enough for about 3,000 plain requests.
@@ -13,18 +13,26 @@ const BYTES_MAX: i64 = 512 * 1024;
 
 #[async_trait]
 pub trait WaitingRequests: Sql {
-    /// Stores a request, unless one from this sender waits already or the account has reached the limit.
+    /// Stores a request, unless one from this sender waits already or the account has reached the limit. Returns whether
+    /// it was stored.
     async fn waiting_request_add(
         &self,
         account: AccountId,
         request: &PendingRequest,
-    ) -> Result<(), Error> {
+    ) -> Result<bool, Error> {
         let sql = "INSERT INTO waiting_request (account, sender, stanza, at) SELECT id, $2, $3, $4 FROM account
                    WHERE id = $1 AND (SELECT coalesce(sum(length(stanza)), 0) FROM waiting_request WHERE account = $1) < $5
                    ON CONFLICT DO NOTHING";
         let stanza = request.stanza.to_vec();
         let insert = statement!(sql, account, request.from, stanza, request.at, BYTES_MAX);
-        self.execute(insert).await.map(drop)
+        Ok(self.execute(insert).await? > 0)
+    }
+
+    /// All of an account's waiting requests, oldest first.
+    async fn waiting_request_list(&self, account: AccountId) -> Result<Vec<PendingRequest>, Error> {
+        let sql =
+            "SELECT sender, stanza, at FROM waiting_request WHERE account = $1 ORDER BY at, sender";
+        self.select(statement!(sql, account)).await?.all(decode)
     }
 
     /// The request that has waited longest. It takes the address, so that the account need not be loaded if there is none.
@@ -36,13 +44,7 @@ pub trait WaitingRequests: Sql {
         let sql = "SELECT sender, stanza, at FROM waiting_request
                    WHERE account = (SELECT id FROM account WHERE host = $1 AND localpart = $2) ORDER BY at, sender LIMIT 1";
         let rows = self.select(statement!(sql, host, localpart)).await?;
-        rows.first(|row| {
-            Ok(PendingRequest {
-                from: row.get(0)?,
-                stanza: row.get::<Vec<u8>>(1)?.into(),
-                at: Timestamp(row.get(2)?),
-            })
-        })
+        rows.first(decode)
     }
 
     /// Deletes the request from this sender. There is rarely one, so it reads first and usually needs no commit.
@@ -59,3 +61,11 @@ pub trait WaitingRequests: Sql {
 }
 
 impl<T: Sql> WaitingRequests for T {}
+
+fn decode(row: &Row) -> Result<PendingRequest, Error> {
+    Ok(PendingRequest {
+        from: row.get(0)?,
+        stanza: row.get::<Vec<u8>>(1)?.into(),
+        at: Timestamp(row.get(2)?),
+    })
+}

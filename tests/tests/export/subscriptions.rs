@@ -124,3 +124,35 @@ async fn a_pre_approval_of_somebody_who_was_no_contact_is_kept() -> Result<()> {
     assert!(roster.contains("approved='true'"), "{roster}");
     Ok(())
 }
+
+#[tokio::test]
+async fn requests_above_the_limit_are_exported_and_imported() -> Result<()> {
+    let limit = "[limits]\npending_requests = 1\n";
+    let old = Server::start(Kind::Eider, limit)?;
+    let users = ["anna", "bert", "cleo"].map(str::to_owned);
+    old.add_accounts(&users, PASSWORD).await?;
+    for user in ["bert", "cleo"] {
+        let mut client = log_in(&old, user).await?;
+        let request = b"<presence type='subscribe' to='anna@localhost'/>";
+        client.send(request).await?;
+        client.barrier().await?;
+    }
+
+    let new = Server::start(Kind::Eider, limit)?;
+    transfer(&old, &new, "first").await?;
+    let mut anna = log_in(&new, "anna").await?;
+    anna.ask("get", "roster", "<query xmlns='jabber:iq:roster'/>")
+        .await?;
+    anna.send(b"<presence/>").await?;
+    // The answer to the first request makes room for the second.
+    for user in ["bert", "cleo"] {
+        let request = anna
+            .until(|node| node.attr("type") == Some("subscribe"))
+            .await?;
+        let sender = format!("{user}@localhost");
+        assert_eq!(request.attr("from"), Some(sender.as_str()));
+        let answer = format!("<presence type='subscribed' to='{sender}'/>");
+        anna.send(answer.as_bytes()).await?;
+    }
+    Ok(())
+}

@@ -121,7 +121,8 @@ impl Export {
             contact(item).with_children(shared)
         });
         out.element(&roster::query(None, shown), ns::PIE);
-        let requests = self.storage.pending_list(account.id).await?;
+        let mut requests = self.storage.pending_list(account.id).await?;
+        requests.extend(self.storage.waiting_request_list(account.id).await?);
         if self.reader == Reader::Prosody
             && items.is_empty()
             && !requests.is_empty()

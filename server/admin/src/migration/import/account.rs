@@ -110,7 +110,8 @@ impl AccountValues {
             Key::Credentials => credentials_text(&self.record.credentials),
             Key::Contact(jid) => self.roster(storage).await?.items.get(jid).map(contact_text),
             Key::Request(from) => {
-                let all = storage.pending_list(id).await?;
+                let mut all = storage.pending_list(id).await?;
+                all.extend(storage.waiting_request_list(id).await?);
                 let request = all.iter().find(|request| request.from == *from);
                 request.map(|request| String::from_utf8_lossy(&request.stanza).into_owned())
             }
@@ -135,6 +136,25 @@ impl AccountValues {
             }
             key => pep::get(storage, self.jid.as_str(), key).await?,
         })
+    }
+
+    /// Stores a subscription request. One above the limit waits until the user answers another.
+    async fn put_request(
+        &self,
+        storage: &dyn Storage,
+        limits: &Limits,
+        request: &PendingRequest,
+    ) -> Result<(), Problem> {
+        let (id, max) = (self.record.id, limits.pending_requests);
+        // An earlier import may have left another version of it waiting.
+        storage.waiting_request_remove(id, &request.from).await?;
+        if storage.pending_put(id, request, max).await?
+            || storage.waiting_request_add(id, request).await?
+        {
+            Ok(())
+        } else {
+            Err(exceeds_limit("pending_requests").into())
+        }
     }
 
     /// Stores a value, or removes it if `text` is `None`. `at` is the time to store with it, if it has one. Roster changes are
@@ -172,14 +192,12 @@ impl AccountValues {
             (Key::Request(from), Some(xml)) => {
                 let (from, stanza) = (from.clone(), xml.to_owned().into());
                 let request = PendingRequest { from, stanza, at };
-                if !storage
-                    .pending_put(id, &request, limits.pending_requests)
-                    .await?
-                {
-                    return Err(exceeds_limit("pending_requests").into());
-                }
+                self.put_request(storage, limits, &request).await?;
             }
-            (Key::Request(from), None) => _ = storage.pending_remove(id, from).await?,
+            (Key::Request(from), None) => {
+                storage.pending_remove(id, from).await?;
+                storage.waiting_request_remove(id, from).await?;
+            }
             (Key::VCard, _) => self.put_vcard(storage, text).await?,
             (Key::Private(namespace, name), _) => {
                 let (empty, max) = (empty_private(namespace, name), limits.private_bytes);

@@ -199,7 +199,10 @@ pub async fn pending_requests(bench: &mut Bench) {
         };
         s.waiting_request_add(alice, &large).await.unwrap();
     }
-    for from in ["z@x", "y@x"] {
+    let waiting = s.waiting_request_list(alice).await.unwrap();
+    let senders = Vec::from_iter(waiting.iter().map(|request| request.from.as_str()));
+    assert_eq!(senders, ["z@x", "y@x"]);
+    for from in senders {
         let oldest = s.waiting_request_oldest("example.org", "alice").await;
         assert_eq!(oldest.unwrap().unwrap().from, from);
         s.waiting_request_remove(alice, from).await.unwrap();

@@ -374,6 +374,8 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
     let oldest = |localpart: &'static str| s.waiting_request_oldest("example.org", localpart);
     let own = oldest("eve").await.unwrap();
     coverage.check("waiting_request_oldest", own.is_none());
+    let own = s.waiting_request_list(eve).await.unwrap();
+    coverage.check("waiting_request_list", own.is_empty());
     s.waiting_request_add(eve, &request(bob)).await.unwrap();
     let own = oldest("eve").await.unwrap();
     coverage.check("waiting_request_add", own.is_some());
