@@ -17,7 +17,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use eider_base::{clock, tasks};
 use eider_core::messages::selection;
 use eider_core::messages::stanza_ids::imported_id;
-use eider_storage::{ArchiveFilter, ArchivedRow, Commit, Position, Timestamp, Tombstone};
+use eider_storage::{
+    AccountId, ArchiveFilter, ArchivedRow, Commit, Position, RoomRecord, Timestamp, Tombstone,
+};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
@@ -29,8 +31,10 @@ use tokio::sync::oneshot;
 
 use crate::bulk_retraction::{Outcome, count_until};
 use crate::change::{Change, Update};
+use crate::config::RoomConfig;
 use crate::moderation::{Redaction, has_occupant_id};
-use crate::room::{Effect, Effects, Room, occupant_id};
+use crate::room::{Effect, Effects, Ids, Room, occupant_id};
+use crate::service::Rooms;
 use crate::task::Task;
 
 /// The number of an account's latest occupant ids that a subject's is compared with.
@@ -64,14 +68,36 @@ fn set_at(subject: &Stanza) -> Option<Timestamp> {
     delays.map(|delay| Timestamp(delay.unix_micros)).max()
 }
 
+/// Whether this account has set a room's subject. Its occupant id may be from before a change of `whois`.
+fn is_set_by(
+    subject: &Stanza,
+    ids: &Ids,
+    room: AccountId,
+    config: &RoomConfig,
+    account: &BareJid,
+) -> bool {
+    let changes = (0..=config.anonymity_changes).rev().take(IDS_MAX);
+    let mut own = changes.map(|at| occupant_id(&ids.occupants, room, at, account));
+    own.any(|id| has_occupant_id(subject, &id))
+}
+
+impl Rooms {
+    /// Whether this account has set the subject of a stored room. The room is not loaded.
+    pub fn has_subject_by(&self, record: &RoomRecord, account: &BareJid) -> bool {
+        let Ok(subject) = Stanza::parse_stored(record.settings.subject.clone()) else {
+            return false;
+        };
+        let config: RoomConfig =
+            serde_json::from_slice(&record.settings.config).unwrap_or_default();
+        is_set_by(&subject, &self.0.ids, record.id, &config, account)
+    }
+}
+
 impl Room {
-    /// The subject, if this account has set it. Its occupant id may be from before a change of `whois`.
+    /// The subject, if this account has set it.
     fn subject_by(&self, account: &BareJid) -> Option<&Stanza> {
         let subject = self.subject.as_ref()?;
-        let changes = (0..=self.config.anonymity_changes).rev().take(IDS_MAX);
-        let mut ids = changes.map(|at| occupant_id(&self.ids.occupants, self.id, at, account));
-        ids.any(|id| has_occupant_id(subject, &id))
-            .then_some(subject)
+        is_set_by(subject, &self.ids, self.id, &self.config, account).then_some(subject)
     }
 }
 
@@ -85,11 +111,12 @@ impl Task {
         until: Option<Timestamp>,
         reply: oneshot::Sender<Outcome>,
     ) -> Option<()> {
+        // A subject has no row in the archive, so its author may have none.
+        self.erase_subject_author(&sender, until).await?;
         let Some(last) = rows.last().map(|row| row.pos) else {
             return reply.send((0, None)).ok();
         };
         self.erase_rows(&sender, rows).await?;
-        self.erase_subject_author(&sender, until).await?;
 
         let room = self.room()?;
         let (owner, to_archive, notice) = (room.id(), room.may_archive(), room.history_notice());

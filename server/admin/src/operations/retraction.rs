@@ -4,7 +4,7 @@ use eider_base::text::is_printable;
 use eider_config::Config;
 use eider_core::peers::messages::RetractMessage;
 use eider_muc::Rooms;
-use eider_storage::{Storage, Timestamp};
+use eider_storage::{RoomsListed, Storage, Timestamp};
 use eider_xmpp::jid::BareJid;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -233,7 +233,39 @@ impl Retraction<'_> {
                     done.rooms += u64::from(messages > 0);
                 }
             }
+            if erase && let Err(failure) = self.erase_subject_authors(&service).await {
+                first_failure.get_or_insert(failure);
+            }
         }
         first_failure.map_or(Ok(done), Err)
+    }
+
+    /// Takes the sender off the subjects of a service's rooms, also of those without her messages. It reads each room's record,
+    /// but loads only the rooms whose subject is hers.
+    async fn erase_subject_authors(&self, service: &str) -> Result<(), Failure> {
+        let (rooms, sender) = (self.rooms, self.sender);
+        let (mut after, mut outcome) = (String::new(), Ok(()));
+        loop {
+            let page =
+                self.storage
+                    .room_list(service, RoomsListed::All, Some(&after), ROOMS_PER_STEP);
+            let page = page.await?;
+            for record in &page {
+                if rooms.has_subject_by(record, sender)
+                    && let Ok(room) = BareJid::new(Some(&record.name), service)
+                    && !rooms
+                        .retract_all(&room, sender, self.until, None, true, &mut 0)
+                        .await
+                {
+                    let what = format!("the erasure was interrupted in {room}");
+                    outcome = Err(Failure::new(FailureKind::OutcomeUnknown, what)
+                        .hint("run the command again"));
+                }
+            }
+            let Some(last) = page.last() else {
+                return outcome;
+            };
+            after.clone_from(&last.name);
+        }
     }
 }
