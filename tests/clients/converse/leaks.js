@@ -171,11 +171,38 @@ export async function checkStrangers(romeo) {
   await phone.client.iqCaller.set(
     xml("pubsub", { xmlns: "http://jabber.org/protocol/pubsub" }, publish),
   );
+  // One more than the page that the plugin reads.
+  for (let id = 0; id <= 50; id++) {
+    const marker = xml("displayed", { xmlns: "urn:xmpp:chat-markers:0", id: `read-${id}` });
+    const attrs = { to: address("converse-nurse"), type: "chat", id: `marker-${id}` };
+    await phone.client.send(
+      xml("message", attrs, marker, xml("store", { xmlns: "urn:xmpp:hints" })),
+    );
+  }
+  // The answer follows the markers.
+  await phone.contacts();
   await phone.client.stop();
 
   const page = await freshWindow();
   await page.goto(CLASSIC);
   await enterChat(page, account);
+  const session = await page.evaluate(() => sessionStorage.getItem("conversejs-session-jid"));
+  const ping = (to) => romeo.client.iqCaller.get(xml("ping", { xmlns: "urn:xmpp:ping" }), to);
+  async function openChat(jid) {
+    await page.evaluate((jid) => (location.hash = `#converse/chat?jid=${jid}`), jid);
+    return page.waitForSelector(`converse-chat[jid="${jid}"] .chat-textarea`, { visible: true });
+  }
+  async function decline() {
+    await shows(page, "converse-confirm-modal.show", "may be encrypted");
+    await click(page, `converse-confirm-modal${OPEN_DIALOG} [data-bs-dismiss=modal]`);
+    await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+  }
+
+  await step("a stranger's request is refused like one for an absent session", async () => {
+    assert(session.startsWith(`${account}/`));
+    for (const to of [session, `${account}/absent`])
+      await assert.rejects(ping(to), { condition: "service-unavailable", type: "cancel" });
+  });
   await step(
     "a chat that is encrypted at /chat asks first, and a refusal keeps the draft",
     async () => {
@@ -185,10 +212,13 @@ export async function checkStrangers(romeo) {
       await romeo.client.send(xml("message", attrs, xml("body", {}, "Knock"), request));
       await shows(page, ".chat-msg__text", "Knock");
 
+      const picker = await page.waitForSelector("converse-reaction-picker");
+      await picker.evaluate((picker) => void picker.onEmojiSelected("👍"));
+      await decline();
+      assert.equal(await page.$(".chat-msg__reaction"), null);
+
       await say(page, "In the clear");
-      await shows(page, "converse-confirm-modal.show", "may be encrypted");
-      await click(page, `converse-confirm-modal${OPEN_DIALOG} [data-bs-dismiss=modal]`);
-      await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+      await decline();
       const field = await page.waitForSelector(".chat-textarea:enabled");
       assert.equal(await field.evaluate(({ value }) => value), "In the clear");
 
@@ -200,6 +230,34 @@ export async function checkStrangers(romeo) {
     const isHis = (stanza) => stanza.is("message") && stanza.attrs.from?.startsWith(account);
     const first = await romeo.client.stanza("his first message", isHis);
     assert.equal(first.getChildText("body"), "In the clear");
+    await ping(session);
+  });
+  await step("it also asks if markers fill the archive's last page", async () => {
+    await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
+    const field = await openChat(address("converse-nurse"));
+    await field.type("Unsure");
+    await field.press("Enter");
+    await decline();
+  });
+  await step("a remote stranger's profile is requested only when the user opens it", async () => {
+    const stranger = "stranger@elsewhere.invalid";
+    // These stanzas do not reach the server, which would look for his domain.
+    await page.evaluate((stranger) => {
+      const { send } = WebSocket.prototype;
+      window.toStranger = [];
+      WebSocket.prototype.send = function (text) {
+        if (text.includes(`to="${stranger}"`)) window.toStranger.push(text);
+        else send.call(this, text);
+      };
+    }, stranger);
+    await openChat(stranger);
+    const button = await page.waitForSelector(
+      `converse-chat[jid="${stranger}"] .show-user-details-modal`,
+    );
+    assert.deepEqual(await page.evaluate(() => window.toStranger), []);
+
+    await button.evaluate((button) => button.click());
+    await page.waitForFunction(() => window.toStranger.some((text) => text.includes("<vCard")));
   });
   await page.browserContext().close();
 }

@@ -79,7 +79,7 @@
  * @property {{registry: Record<string, CustomElementConstructor>}} elements
  *
  * @typedef {object} VCards
- * @property {(jid: string) => Promise<{fullname?: string, nickname?: string} | null>} get
+ * @property {(owner: string | Model, force?: boolean) => Promise<{fullname?: string, nickname?: string} | null>} get
  * @property {(jid: string, profile: {image?: string}) => Promise<unknown>} set
  * @property {(model: Model, force?: boolean) => Promise<unknown>} update
  *
@@ -98,6 +98,7 @@
  * @property {(mechanisms: Mechanism[]) => Mechanism[]} sortMechanismsByPriority
  * @property {(handler: (element: Element) => void, namespace: string) => void} _addSysHandler
  * @property {(status: number, text: string | null) => void} _changeConnectStatus
+ * @property {(wrapper: Element, text?: string) => void} _dataRecv
  * @property {object} _sasl_data
  * @property {(data: Element | null) => void} _sasl_success_cb
  * @property {() => void} [_sendRestart]
@@ -137,6 +138,10 @@
  * @property {Collection<Model>} [roster]
  * @property {Bookmarks} [bookmarks]
  * @property {Model} [login_info]
+ * @property {Collection<DeviceList>} [devicelists]
+ * @property {Collection<DeviceList>} [devicelists_v2]
+ *
+ * @typedef {{devices: Collection<Model> & {create(attributes: object): void}}} DeviceList
  *
  * @typedef {(template: unknown, parent: Element) => void} Render
  *

@@ -1,4 +1,4 @@
-// Asks before plain text or a file is sent to a chat that is encrypted elsewhere, as web/chat/encryption/consent.js does.
+// Asks before text, a file or a reaction is sent to a chat that is encrypted elsewhere, as web/chat/encryption/consent.js does.
 
 import {
     EIDER_MAM,
@@ -17,6 +17,11 @@ import { texts } from './texts.js';
 
 const TIMEOUT_MS = 10_000;
 const PAGE_ROWS = 50;
+/** The elements that send a reaction, and their methods. Converse's own function is private. */
+const REACTION_CONTROLS = {
+    'converse-reaction-picker': 'onEmojiSelected',
+    'converse-reactions': 'onReactionClick',
+};
 
 /**
  * Returns nothing if the server may know the answer, but has not sent it. A refusal for good counts as an answer.
@@ -74,6 +79,11 @@ function followMarks(converse) {
     };
 }
 
+/** Retractions and reactions can have a body, and are in the clear in encrypted chats too. @param {Element} message */
+const isWritten = (message) =>
+    message.querySelector(':scope > body') !== null &&
+    message.querySelector(':scope > :is(retract, reactions)') === null;
+
 /**
  * Whether the newest archived messages, or those that are hidden from the user, are encrypted. Undefined if that is unknown.
  * @param {Converse} converse
@@ -87,16 +97,20 @@ async function archiveEncrypts(converse, chat) {
         <field var="FORM_TYPE" type="hidden"><value>${MAM}</value></field>
         <field var="with"><value>${chat.get('jid')}</value></field>
     </x>`;
+    const withoutMarkers = env.stx`<readers xmlns="${EIDER_MAM}"/>`;
     const lastPage = env.stx`<query xmlns="${MAM}" queryid="${id}">
-        ${isGroup ? '' : partner}
+        ${isGroup ? withoutMarkers : partner}
         <set xmlns="${RSM}"><max>${PAGE_ROWS}</max><before/></set>
         <hidden-encryption xmlns="${EIDER_MAM}"/>
     </query>`;
 
     let isFound = false;
+    let hasWritten = false;
     /** @param {Element} stanza */
     function onResult(stanza) {
-        isFound ||= Boolean(stanza.querySelector(`result[queryid="${id}"] encrypted > payload`));
+        const message = stanza.querySelector(`result[queryid="${id}"] > forwarded > message`);
+        isFound ||= Boolean(message?.querySelector('encrypted > payload'));
+        hasWritten ||= message !== null && isWritten(message);
         return true;
     }
     const connection = api.connection.get();
@@ -107,6 +121,10 @@ async function archiveEncrypts(converse, chat) {
 
     const hidden = reply?.querySelector('fin > hidden-encryption')?.getAttribute('state');
     if (isFound || hidden === 'encrypted') return true;
+
+    // Other rows can fill the page: only Eider's rooms omit markers, and no archive omits reactions.
+    const hasOlder = reply?.querySelector('fin:not([complete="true"], [complete="1"])');
+    if (hasOlder && !hasWritten) return undefined;
     return reply && hidden !== 'unknown' ? false : undefined;
 }
 
@@ -159,6 +177,17 @@ export function askBeforePlainText(converse) {
             // The browser empties the list of a drop after its event.
             const chosen = [...files];
             if (await maySend(this)) await sendFiles.call(this, chosen);
+        };
+    }
+
+    for (const [name, method] of Object.entries(REACTION_CONTROLS)) {
+        const { prototype } = api.elements.registry[name];
+        const react = prototype[method];
+        prototype[method] = async function (/** @type {string} */ emoji) {
+            const { model } = this;
+            const chat = model?.collection?.chatbox;
+            // The element can show another message by the time of the answer.
+            if (chat && (await maySend(chat)) && this.model === model) react.call(this, emoji);
         };
     }
 }
