@@ -188,7 +188,10 @@ export async function checkStrangers(romeo) {
   await enterChat(page, account);
   const session = await page.evaluate(() => sessionStorage.getItem("conversejs-session-jid"));
   const ping = (to) => romeo.client.iqCaller.get(xml("ping", { xmlns: "urn:xmpp:ping" }), to);
+  /** A link does not replace the chat that is open. */
   async function openChat(jid) {
+    await page.$eval("converse-chat", (chat) => chat.close().then(() => {}));
+    await page.waitForSelector("converse-chat", { hidden: true });
     await page.evaluate((jid) => (location.hash = `#converse/chat?jid=${jid}`), jid);
     return page.waitForSelector(`converse-chat[jid="${jid}"] .chat-textarea`, { visible: true });
   }
