@@ -106,7 +106,7 @@ async fn links_into_a_room_with_a_ban_are_closed() -> Result<()> {
     for (group, room) in [("Guarded", GUARDED), ("Quiet", QUIET)] {
         eider(
             &server,
-            &format!("room create {room} --owner anna@localhost"),
+            &format!("room create {room} --owner anna@localhost --owner {room}"),
         )
         .await?;
         eider(
