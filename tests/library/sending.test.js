@@ -128,6 +128,20 @@ test("WebM loses its tags, also if its length is unknown", async () => {
   assert.equal(await textOf(result), video(`\xec\x01\0\0\0${words(9)}${"\0".repeat(9)}`));
 });
 
+test("Matroska cannot be cleaned if it has subtitles, data or attachments", async () => {
+  const element = (id, content) => id + String.fromCharCode(0x80 + content.length) + content;
+  const video = (content) =>
+    fileOf(element(words(0x1a45dfa3), "mkv") + element(words(0x18538067), content), "clip.mkv");
+  const entry = (type) => element("\xae", element("\xd7", "\x01") + element("\x83", type));
+  const tracks = (...types) => element(words(0x1654ae6b), types.map(entry).join(""));
+
+  const plain = video(tracks("\x01", "\x02"));
+  assert.equal(await videoWithoutMetadata(plain), plain);
+  const attachments = element(words(0x1941a469), PLACE);
+  for (const content of [tracks("\x01", "\x11"), tracks("\x21", "\x01"), attachments])
+    await assert.rejects(videoWithoutMetadata(video(content)), /subtitles, data or attached/);
+});
+
 function cleanedPhoto(text) {
   const original = new Uint8Array(bytesOf(text));
   const result = photoWithoutLocation(original);

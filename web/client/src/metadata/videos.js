@@ -23,7 +23,12 @@ const PARTS_MAX = 100_000;
 const HEADER_BYTES = 16;
 
 const EBML_HEADER = 0x1a45dfa3;
-const SEGMENT = 0x18538067;
+/** The segment, its tracks, and the entry of one track. */
+const SEARCHED_ELEMENTS = [0x18538067, 0x1654ae6b, 0xae];
+const TRACK_TYPE = 0x83;
+/** The types 1 to 3 are video, audio, and both in one track. */
+const PLAYED_TYPE_MAX = 3;
+const ATTACHMENTS = 0x1941a469;
 const TAGS = 0x1254c367;
 /** The id of an EBML element that means nothing, and the first byte of a size that takes eight. */
 const VOID = [0xec, 1];
@@ -152,8 +157,11 @@ async function blanksInElements(blob) {
         let size = header.getUint8(idBytes) & (0xff >> sizeBytes);
         for (let at = 1; at < sizeBytes; at++) size = size * 256 + header.getUint8(idBytes + at);
 
-        const id = idBytes === 4 && header.getUint32(0);
+        const id = idBytes === 4 ? header.getUint32(0) : header.getUint8(0);
         const content = start + idBytes + sizeBytes;
+        const type = id === TRACK_TYPE ? header.getUint8(content - start + size - 1) : 0;
+        if (type > PLAYED_TYPE_MAX || id === ATTACHMENTS)
+            throw new Error('The video has subtitles, data or attached files.');
         if (id === TAGS && size > 9) {
             const prefix = new Uint8Array(9);
             new DataView(prefix.buffer).setUint32(5, size - 9);
@@ -161,7 +169,7 @@ async function blanksInElements(blob) {
             blanks.push({ start: content, end: content + size, prefix });
         }
         // A recorder writes the largest size for "unknown", which ends the search. Its tags come first.
-        start = id === SEGMENT ? content : content + size;
+        start = SEARCHED_ELEMENTS.includes(id) ? content : content + size;
     }
     return blanks;
 }

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_SWW6BZCS_exports = {};
-__export(chunk_SWW6BZCS_exports, {
+var chunk_FJ5ZM3VA_exports = {};
+__export(chunk_FJ5ZM3VA_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_SWW6BZCS_exports);
+module.exports = __toCommonJS(chunk_FJ5ZM3VA_exports);
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -5155,7 +5155,10 @@ var PLAYED_TRACK = /vide|soun|auxv|pict|tmcd/;
 var PARTS_MAX = 1e5;
 var HEADER_BYTES = 16;
 var EBML_HEADER = 440786851;
-var SEGMENT = 408125543;
+var SEARCHED_ELEMENTS = [408125543, 374648427, 174];
+var TRACK_TYPE = 131;
+var PLAYED_TYPE_MAX = 3;
+var ATTACHMENTS = 423732329;
 var TAGS = 307544935;
 var VOID = [236, 1];
 var asText = (bytes) => new TextDecoder("latin1").decode(bytes);
@@ -5248,15 +5251,18 @@ async function blanksInElements(blob) {
     const sizeBytes = Math.clz32(header.getUint8(idBytes)) - 23;
     let size = header.getUint8(idBytes) & 255 >> sizeBytes;
     for (let at = 1; at < sizeBytes; at++) size = size * 256 + header.getUint8(idBytes + at);
-    const id = idBytes === 4 && header.getUint32(0);
+    const id = idBytes === 4 ? header.getUint32(0) : header.getUint8(0);
     const content = start + idBytes + sizeBytes;
+    const type = id === TRACK_TYPE ? header.getUint8(content - start + size - 1) : 0;
+    if (type > PLAYED_TYPE_MAX || id === ATTACHMENTS)
+      throw new Error("The video has subtitles, data or attached files.");
     if (id === TAGS && size > 9) {
       const prefix = new Uint8Array(9);
       new DataView(prefix.buffer).setUint32(5, size - 9);
       prefix.set(VOID);
       blanks.push({ start: content, end: content + size, prefix });
     }
-    start = id === SEGMENT ? content : content + size;
+    start = SEARCHED_ELEMENTS.includes(id) ? content : content + size;
   }
   return blanks;
 }
