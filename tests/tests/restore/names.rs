@@ -17,6 +17,21 @@ async fn admits(server: &Server, user: &str, room: &str) -> Result<bool> {
     Ok(answer.attr("type") != Some("error"))
 }
 
+async fn only_owners_get_lost_rooms(server: &Server) -> Result<()> {
+    for (user, name, is_free) in [
+        ("bert", "handed", false),
+        ("bert", "orphan", false),
+        ("bert", "ended", false),
+        ("anna", "handed", true),
+    ] {
+        let room = format!("{name}@conference.localhost");
+        assert_eq!(admits(server, user, &room).await?, is_free, "{name}");
+    }
+    let create = "room create orphan@conference.localhost --owner bert@localhost";
+    run(server, create, "").await?;
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
     let server = Server::start(Kind::Eider, CONFIG)?;
@@ -56,17 +71,7 @@ async fn the_names_of_newer_accounts_stay_held() -> Result<()> {
         "{said}"
     );
     server.run()?;
-    for (user, name, is_free) in [
-        ("bert", "handed", false),
-        ("bert", "orphan", false),
-        ("bert", "ended", false),
-        ("anna", "handed", true),
-    ] {
-        let room = format!("{name}@conference.localhost");
-        assert_eq!(admits(&server, user, &room).await?, is_free, "{name}");
-    }
-    let create = "room create orphan@conference.localhost --owner bert@localhost";
-    run(&server, create, "").await?;
+    only_owners_get_lost_rooms(&server).await?;
 
     let token = invite(&server, "9")?;
     for (name, is_free) in [

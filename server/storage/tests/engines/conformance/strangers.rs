@@ -157,6 +157,20 @@ fn request(from: &str) -> PendingRequest {
     }
 }
 
+async fn create_alices_node(s: &Arc<dyn Storage>) {
+    s.pubsub_create(ALICE, NODE, b"{}", 9, NOW).await.unwrap();
+    let node = s.pubsub_node(ALICE, NODE).await.unwrap().unwrap().id;
+    s.pubsub_publish(ALICE, node, &pubsub_item("i"), CONDITIONS, None)
+        .await
+        .unwrap();
+    s.pubsub_subscribe(ALICE, node, &relation("subscribed"), 9)
+        .await
+        .unwrap();
+    s.pubsub_affiliate(ALICE, node, &[relation("owner")])
+        .await
+        .unwrap();
+}
+
 /// Creates alice's account with data of every kind.
 async fn create_alice(s: &Arc<dyn Storage>) -> AccountId {
     let alice = account(s, "alice").await;
@@ -206,17 +220,7 @@ async fn create_alice(s: &Arc<dyn Storage>) -> AccountId {
         });
         s.archive_commit(commit).await.unwrap();
     }
-    s.pubsub_create(ALICE, NODE, b"{}", 9, NOW).await.unwrap();
-    let node = s.pubsub_node(ALICE, NODE).await.unwrap().unwrap().id;
-    s.pubsub_publish(ALICE, node, &pubsub_item("i"), CONDITIONS, None)
-        .await
-        .unwrap();
-    s.pubsub_subscribe(ALICE, node, &relation("subscribed"), 9)
-        .await
-        .unwrap();
-    s.pubsub_affiliate(ALICE, node, &[relation("owner")])
-        .await
-        .unwrap();
+    create_alices_node(s).await;
     s.upload_reserve(&uploads::file(alice, "alices", 1, 0), UPLOADS)
         .await
         .unwrap();
