@@ -16,7 +16,7 @@ import { clearAtLogout } from './plugins/logout.js';
 import { media } from './plugins/media.js';
 import { pageNotifications, webPush } from './plugins/notifications.js';
 import { occupants } from './plugins/occupants.js';
-import { keptNames, privateProfile } from './plugins/profile.js';
+import { keptNames, noPublicFields, privateProfile } from './plugins/profile.js';
 import { recentChats } from './plugins/recent.js';
 import { remoteMediaOnRequest } from './plugins/remote.js';
 import { reports } from './plugins/reports.js';
@@ -137,6 +137,7 @@ converse.plugins.add('eider', {
         iconColours(this._converse);
         occupants(this._converse);
         keptNames(this._converse);
+        noPublicFields(this._converse);
         privateProfile(this._converse);
         silentToStrangers(this._converse);
         groups(this._converse, login.room);

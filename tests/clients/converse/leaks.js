@@ -131,6 +131,10 @@ export async function checkFiles(romeo) {
       await click(page, "#profile-tab");
       await choose(page, "input[name=avatar_image]", "photo.png");
       await (await page.waitForSelector(`${OPEN_DIALOG} input[name=fn]`)).type("Angelica");
+      const offered = await page.$$eval("#profile-tabpanel input[id^=vcard-]", (inputs) =>
+        inputs.filter((input) => input.type !== "hidden").map((input) => input.name),
+      );
+      assert.deepEqual(offered, ["fn"]);
       await page.evaluate(() => {
         const { send } = WebSocket.prototype;
         WebSocket.prototype.send = function (text) {

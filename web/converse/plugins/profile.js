@@ -39,6 +39,37 @@ export function privateProfile({ api, env, session, state }) {
 }
 
 /**
+ * Takes the fields that every server could read out of the form. Saving keeps the values that other apps have stored in them.
+ * @param {import('./common.js').Converse} converse
+ */
+export function noPublicFields({ api, session }) {
+    const fields = ['email', 'nickname', 'role', 'url'];
+    const dialog = api.elements.registry['converse-profile-modal'].prototype;
+    const { setVCard, updated } = dialog;
+    /** @param {unknown} changes */
+    dialog.updated = function (changes) {
+        updated.call(this, changes);
+        for (const field of fields) {
+            const input = this.querySelector(`#vcard-${field}`);
+            if (!input) continue;
+            // With its own type, an invalid stored value would block the form.
+            input.type = 'hidden';
+            input.parentElement.hidden = true;
+        }
+    };
+
+    /** @param {Record<string, unknown>} profile */
+    dialog.setVCard = async function (profile) {
+        // The form's values come from a cache, which can be older than another app's change.
+        /** @type {Record<string, unknown> | null | undefined} */
+        const stored = await api.vcard.get(session.get('bare_jid') ?? '');
+        if (stored && !stored.vcard_error)
+            for (const field of fields) profile[field] = stored[field];
+        return setVCard.call(this, profile);
+    };
+}
+
+/**
  * Converse reports that a profile was saved without reading it back, but the server keeps an account's display name.
  * @param {import('./common.js').Converse} converse
  */
