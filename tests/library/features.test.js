@@ -399,12 +399,16 @@ describe("the API", { concurrency: 3 }, () => {
     for (const [name, content] of [
       ["damaged.mp4", "\0\0\0\xffftypMantua"],
       ["unknown.avi", "RIFF....AVI Mantua"],
+      ["located.pdf", "%PDF-1.7 <photoshop:City>Mantua"],
     ]) {
       const risky = { file: new File([bytesOf(content)], name) };
       const sending = anna.with(bert).send(risky, { waitUntilStored: true });
       await assert.rejects(sending, { code: "cannot-remove-location" });
       assert.deepEqual(await received(name, risky, { keepsMetadata: true }), bytesOf(content));
     }
+
+    await anna.with(bert).forward(await anna.sees(bert, "located.pdf"), { waitUntilStored: true });
+    assert.equal(String(await received("archive", { file: new File(["7z"], "a.7z") })), "7z");
 
     await anna.chat.people.setProfile({ picture: file });
     assert.match(anna.sent.join(), new RegExp(`<BINVAL>${plain.toString("base64")}<`));

@@ -271,7 +271,7 @@ export interface SendOptions {
     mayBeUnencrypted?: boolean;
     /**
      * Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken, and a video that
-     * cannot be cleaned fails with `cannot-remove-location`.
+     * cannot be cleaned fails with `cannot-remove-location`. So does a document in which a location is found.
      */
     keepsMetadata?: boolean;
 }

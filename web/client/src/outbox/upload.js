@@ -4,7 +4,9 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
+import { statesLocation } from '../metadata/documents.js';
 import { bytesOf, isPhoto, withoutLocation } from '../metadata/location.js';
+import { cannotRemove } from '../metadata/signs.js';
 import { domainOf } from '../protocol/address.js';
 import * as ns from '../protocol/ns.js';
 
@@ -59,10 +61,7 @@ export async function upload(session, connection, outbox, entry) {
         const original = await (entry.isForwarded
             ? copyOf(session, connection, entry)
             : bodyOf(session, entry));
-        const body =
-            original && !entry.keepsMetadata
-                ? await withoutLocation(original, entry.file)
-                : original;
+        const body = original && !entry.keepsMetadata ? await cleaned(original, entry) : original;
         const uploaded = body
             ? await transfer(session, connection, outbox, entry, body, beat)
             : { url: entry.uri };
@@ -70,6 +69,18 @@ export async function upload(session, connection, outbox, entry) {
     } finally {
         cancelBeat();
     }
+}
+
+/** @param {Transfer['body']} original @param {Entry} entry */
+async function cleaned(original, { file, isForwarded }) {
+    const body = await withoutLocation(original, file);
+    // A forwarded document has already been shared with its location.
+    if (isForwarded) return body;
+
+    // React Native can neither make nor read the Blob.
+    const search = async () => statesLocation(new Blob([body]));
+    if (await search().catch(() => false)) throw cannotRemove('file');
+    return body;
 }
 
 /**

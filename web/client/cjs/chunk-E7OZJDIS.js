@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_FJ5ZM3VA_exports = {};
-__export(chunk_FJ5ZM3VA_exports, {
+var chunk_E7OZJDIS_exports = {};
+__export(chunk_E7OZJDIS_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_FJ5ZM3VA_exports);
+module.exports = __toCommonJS(chunk_E7OZJDIS_exports);
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -5293,6 +5293,15 @@ async function videoWithoutMetadata(file, name = file.name ?? "") {
   if (blanks.length > PARTS_MAX) throw new Error("The video has too many parts.");
   return blanks.length > 0 ? overwrite(file, blanks) : file;
 }
+var CHUNK_BYTES = 4e6;
+var OVERLAP_BYTES = 100;
+async function statesLocation(blob) {
+  for (let start = 0; start < blob.size; start += CHUNK_BYTES) {
+    const text = await textAt(blob, start, start + CHUNK_BYTES + OVERLAP_BYTES);
+    if (namesLocation(text)) return true;
+  }
+  return false;
+}
 var PHOTO = /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
 var isPhoto = (file) => PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
 var bytesOf = async (blob) => new Uint8Array(await new Response(blob).arrayBuffer());
@@ -5317,7 +5326,7 @@ var STALL_MS = 6e4;
 var HEARTBEAT_MS = 5e3;
 var DOWNLOAD_MS = 3e5;
 var DOWNLOAD_BYTES_MAX = 2e8;
-var CHUNK_BYTES = 65536;
+var CHUNK_BYTES2 = 65536;
 var failedSlots = /* @__PURE__ */ new WeakMap();
 var sizeOf = (body) => "size" in body ? body.size : body.length;
 async function upload(session, connection, outbox, entry) {
@@ -5335,12 +5344,19 @@ async function upload(session, connection, outbox, entry) {
   beat();
   try {
     const original = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry));
-    const body = original && !entry.keepsMetadata ? await withoutLocation(original, entry.file) : original;
+    const body = original && !entry.keepsMetadata ? await cleaned(original, entry) : original;
     const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
     await outbox.change(entry, uploaded);
   } finally {
     cancelBeat();
   }
+}
+async function cleaned(original, { file, isForwarded }) {
+  const body = await withoutLocation(original, file);
+  if (isForwarded) return body;
+  const search = async () => statesLocation(new Blob([body]));
+  if (await search().catch(() => false)) throw cannotRemove("file");
+  return body;
 }
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
   if (sizeOf(plain) === 0) throw new import_chunk_NN3KIIYZ.ChatError("upload-failed", "The file is empty.");
@@ -5516,7 +5532,7 @@ async function putWithFetch({ url, headers, body, signal, onProgress }) {
   const stream = new ReadableStream({
     pull(controller) {
       if (sent === bytes.length) return controller.close();
-      const chunk = bytes.subarray(sent, sent + CHUNK_BYTES);
+      const chunk = bytes.subarray(sent, sent + CHUNK_BYTES2);
       sent += chunk.length;
       controller.enqueue(chunk);
       onProgress(sent);
