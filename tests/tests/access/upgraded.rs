@@ -104,16 +104,12 @@ async fn links_into_a_room_with_a_ban_are_closed() -> Result<()> {
     const QUIET: &str = "quiet@conference.localhost";
     let server = start("").await?;
     for (group, room) in [("Guarded", GUARDED), ("Quiet", QUIET)] {
-        eider(
-            &server,
-            &format!("room create {room} --owner anna@localhost --owner {room}"),
-        )
-        .await?;
-        eider(
-            &server,
-            &format!("group add {group}@localhost anna@localhost --room {room}"),
-        )
-        .await?;
+        for command in [
+            format!("group add {group}@localhost anna@localhost --room {room}"),
+            format!("room set {room} --owner anna@localhost"),
+        ] {
+            eider(&server, &command).await?;
+        }
         invite(&server, "--room", room)?;
     }
     let guarded = invite(&server, "--group", "Guarded")?;
