@@ -28,7 +28,8 @@ const IDLE_READ_TIME: Duration = Duration::from_secs(1);
 static LOGINS: Semaphore = Semaphore::const_new(64);
 /// A collecting receiver that has all it expects waits this long for duplicates and unacknowledged messages.
 const QUIET_TIME: Duration = Duration::from_secs(4);
-/// The time limit for collecting.
+/// Collecting ends after this time without progress. An outbox can take longer to drain, because after a broken stream, it sends
+/// one stanza at a time.
 const COLLECT_MAX: Duration = Duration::from_secs(90);
 
 /// How a receiver behaves while messages are sent.
@@ -271,7 +272,8 @@ impl Receiver {
     /// Collects the outstanding messages at the end of the run. Silence ends this only once
     /// `expected` has arrived, because a busy server may pause for longer than [`QUIET_TIME`].
     pub async fn collect(mut self, expected: Vec<Message>) {
-        let until = Instant::now() + COLLECT_MAX;
+        let mut until = Instant::now() + COLLECT_MAX;
+        let mut outstanding = expected.len();
         let login_options = LoginOptions {
             management: true,
             ..self.login_options()
@@ -295,12 +297,14 @@ impl Receiver {
                     got_message |= is_message(stanza);
                 });
                 let open = open.await;
-                if open
-                    && !got_message
-                    && self
-                        .record
-                        .has_received(&expected, self.behaviour.resources())
-                {
+                let before = outstanding;
+                outstanding = self
+                    .record
+                    .outstanding(&expected, self.behaviour.resources());
+                if outstanding < before {
+                    until = Instant::now() + COLLECT_MAX;
+                }
+                if open && !got_message && outstanding == 0 {
                     let _ = channel.connection.close().await;
                     return;
                 }

@@ -397,10 +397,10 @@ impl Record {
         all
     }
 
-    /// Whether each of these messages has reached one of these resources of its recipient, itself or as a carbon copy.
-    pub fn has_received(&self, messages: &[Message], resources: &[(&'static str, i8)]) -> bool {
+    /// How many of these messages have reached none of these resources of their recipient, not even as a carbon copy.
+    pub fn outstanding(&self, messages: &[Message], resources: &[(&'static str, i8)]) -> usize {
         let inner = self.0.lock();
-        messages.iter().all(|message| {
+        let has_arrived = |message: &Message| {
             let has_copy = |(resource, _): &(&'static str, i8)| {
                 inner
                     .orders_set
@@ -408,7 +408,8 @@ impl Record {
             };
             inner.received_set.contains(&(message.recipient, *message))
                 || resources.iter().any(has_copy)
-        })
+        };
+        messages.iter().filter(|one| !has_arrived(one)).count()
     }
 
     /// All sent messages with their outcomes.
