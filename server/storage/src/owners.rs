@@ -35,7 +35,8 @@ impl Rows {
 /// What becomes of rows that concern an account.
 #[derive(Debug, Clone, Copy)]
 pub enum OfAccount {
-    /// A foreign key, a trigger or the feature's own code deletes them when the account is removed.
+    /// A foreign key, a trigger or the feature's own code deletes them when the account is removed. For keys of `meta`,
+    /// see [`MetaKey::account`].
     Removed(Rows),
     /// A generated statement deletes them together with the account. The column has its id, and must be indexed.
     Deleted(&'static str),
@@ -89,6 +90,7 @@ pub(crate) const WAITING: &str = "waits to be sent";
 pub struct MetaKey {
     /// The key. If it ends with a slash or a space, it stands for all keys that start with it.
     pub name: &'static str,
+    /// One generated statement deletes all keys that are `Removed`, so their conditions can use only the account's id.
     pub account: &'static [OfAccount],
     pub host: OfHost,
 }
@@ -107,12 +109,6 @@ impl MetaKey {
         key == self.name || (self.name.ends_with(['/', ' ']) && key.starts_with(self.name))
     }
 }
-
-/// The digests of the values that an account's profile had.
-const FORMER_PROFILE: Rows = Rows::Where("key = 'former_profile/' || CAST({id} AS BIGINT)");
-
-/// The digests of the values that an account's profile has from its source.
-const COPIED_DETAILS: Rows = Rows::Where("key = 'copied_details/' || CAST({id} AS BIGINT)");
 
 /// Every key of `meta`.
 pub const META_KEYS: &[MetaKey] = &[
@@ -173,9 +169,12 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[InCode("admin/src/operations/components/stored.rs")],
         host: OfHost::Nothing,
     },
+    // The digests of the values that an account's profile has from its source.
     MetaKey {
         name: "copied_details/",
-        account: &[Removed(COPIED_DETAILS)],
+        account: &[Removed(Rows::Where(
+            "key = 'copied_details/' || CAST({id} AS BIGINT)",
+        ))],
         host: OfHost::WithOwner,
     },
     MetaKey {
@@ -183,9 +182,12 @@ pub const META_KEYS: &[MetaKey] = &[
         account: &[InCode("storage/src/erasures.rs")],
         host: OfHost::Stays("the next start would create the account again"),
     },
+    // The digests of the values that an account's profile had.
     MetaKey {
         name: "former_profile/",
-        account: &[Removed(FORMER_PROFILE)],
+        account: &[Removed(Rows::Where(
+            "key = 'former_profile/' || CAST({id} AS BIGINT)",
+        ))],
         host: OfHost::WithOwner,
     },
     MetaKey {
@@ -261,8 +263,13 @@ pub(crate) fn on_removal() -> Vec<String> {
         Deleted(column) => Some(delete(table, &format!("{column} = $1"))),
         _ => None,
     });
-    let keys = [FORMER_PROFILE, COPIED_DETAILS].map(|rows| rows.condition("$1", "NULL"));
-    let of_meta = delete(meta(), &keys.join(" OR "));
+
+    let of_keys = META_KEYS.iter().flat_map(|key| key.account);
+    let conditions = of_keys.filter_map(|rows| match rows {
+        Removed(rows) => Some(rows.condition("$1", "NULL")),
+        _ => None,
+    });
+    let of_meta = delete(meta(), &conditions.collect::<Vec<_>>().join(" OR "));
     statements.chain([of_meta]).collect()
 }
 
