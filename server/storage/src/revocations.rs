@@ -129,8 +129,8 @@ impl Stamp {
 
 #[async_trait]
 pub trait Revocations: Sql {
-    /// Records that this key of `meta` has a time that must outlast a restore, such as that which revokes an account's JWTs.
-    async fn revocation_of_jwts(&self, key: &str) -> Result<(), Error> {
+    /// Records that this key of `meta` has a time that must outlast a restore: of revoked JWTs, a logout or a taken name.
+    async fn revocation_of_meta_key(&self, key: &str) -> Result<(), Error> {
         let sql = record(self.dialect(), "SELECT CAST($1 AS text) AS subject");
         let subject = format!("meta {key}");
         self.execute(statement!(sql, subject)).await.map(drop)

@@ -192,7 +192,7 @@ impl<'a> Mark<'a> {
             self,
             Mark::TokensRevoked(_) | Mark::LoggedOut(_) | Mark::Taken(_)
         ) {
-            storage.revocation_of_jwts(&key).await?;
+            storage.revocation_of_meta_key(&key).await?;
         }
         Ok(())
     }
@@ -200,7 +200,7 @@ impl<'a> Mark<'a> {
     /// Has a restore of an older backup set the mark again.
     async fn keep_through_restores(self, storage: &dyn Storage) -> Result<(), Error> {
         storage
-            .revocation_of_jwts(&self.key(&own_salt(storage).await?))
+            .revocation_of_meta_key(&self.key(&own_salt(storage).await?))
             .await
     }
 
@@ -273,7 +273,7 @@ impl<'a> Mark<'a> {
         let mut value = at.0.to_be_bytes().to_vec();
         value.push(CANCELLED);
         storage.meta_set(&key, &value).await?;
-        storage.revocation_of_jwts(&key).await?;
+        storage.revocation_of_meta_key(&key).await?;
         Ok(true)
     }
 

@@ -64,7 +64,7 @@ async fn fill_logins(s: &Arc<dyn Storage>, alice: AccountId) {
     s.idempotency_begin(&attempt, NOW).await.unwrap();
     s.captcha_attempt("a", NOW).await.unwrap();
     s.erasure_add(&["a".to_owned()], true).await.unwrap();
-    s.revocation_of_jwts("name/a").await.unwrap();
+    s.revocation_of_meta_key("name/a").await.unwrap();
     let payment = quotas::entry("invoice", 9);
     s.quota_credit_add(alice, &payment).await.unwrap();
 }

@@ -39,7 +39,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("revocation_merge", "internal"),
     ("revocation_of_bookmark", "internal"),
     ("revocation_of_clearing", "internal"),
-    ("revocation_of_jwts", "internal"),
+    ("revocation_of_meta_key", "internal"),
     ("revocation_of_pubsub", "internal"),
     ("revocation_of_subject", "internal"),
     ("revocation_times", "internal"),
