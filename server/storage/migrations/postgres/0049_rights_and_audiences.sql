@@ -167,6 +167,20 @@ CREATE TRIGGER revocation_of_owner AFTER UPDATE OF affiliation ON room_affiliati
     WHEN ((old.affiliation = 'owner') <> (new.affiliation = 'owner')) EXECUTE FUNCTION record_revocation();
 CREATE TRIGGER revocation_of_former_owner AFTER DELETE ON room_affiliation FOR EACH ROW
     WHEN (old.affiliation = 'owner') EXECUTE FUNCTION record_revocation();
+
+-- Deleting an owner locks the room's revocation. The order keeps the removals of two co-owners from deadlocking.
+CREATE OR REPLACE FUNCTION room_affiliation_of_removed() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    bare text COLLATE "C" := old.localpart || '@' || old.host;
+    owned bigint;
+BEGIN
+    FOR owned IN SELECT room FROM room_affiliation WHERE jid = bare AND affiliation = 'owner' ORDER BY room LOOP
+        DELETE FROM room_affiliation WHERE room = owned AND jid = bare;
+    END LOOP;
+    DELETE FROM room_affiliation WHERE jid = bare;
+    RETURN NULL;
+END $$;
+
 -- The end of a block counts too, so that an older record cannot bring the block back.
 CREATE TRIGGER revocation_of_blocks AFTER UPDATE OF blocked, privacy_lists, archive_preferences ON account FOR EACH ROW
     WHEN (old.blocked <> new.blocked OR old.privacy_lists IS DISTINCT FROM new.privacy_lists

@@ -1,10 +1,10 @@
-//! The conformance suite on PostgreSQL, and races between pubsub expiry and other transactions.
+//! The conformance suite on PostgreSQL, and races between transactions.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use crate::conformance::pubsub::{CONDITIONS, KEEP, SERVICE, item, node_id, relation};
-use crate::conformance::{Bench, NOW, at_second};
+use crate::conformance::{Bench, NOW, account, at_second};
 use crate::server::Postgres;
 use crate::waiting::OtherClient;
 use eider_storage::{
@@ -145,6 +145,29 @@ async fn a_subscription_renewed_during_expiry_stays() {
     )
     .await;
     assert_eq!(ended, Ok(0));
+    s.close().await;
+}
+
+/// The removals of two co-owners would deadlock if each locked the revocations in the order of its own rows.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_removal_locks_the_revocations_of_owned_rooms_in_order() {
+    let (s, _) = with_a_node("owned").await;
+    let alice = account(&s, "alice").await;
+    let sql =
+        "INSERT INTO room (id, service, name, config, subject, public, persistent, created_at)
+            VALUES (2, 'rooms.x', 'a', '', '', 0, 1, 0), (1, 'rooms.x', 'b', '', '', 0, 1, 0);
+        INSERT INTO room_affiliation (room, jid, affiliation)
+            VALUES (2, 'alice@example.org', 'owner'), (1, 'alice@example.org', 'owner')";
+    shared().sql("owned", sql).expect("runs");
+
+    let removed = during_transaction(
+        "owned",
+        "SELECT 1 FROM revocation WHERE subject = 'address 1 0' FOR UPDATE",
+        "SELECT 1 FROM revocation WHERE subject = 'address 2 0' FOR UPDATE NOWAIT",
+        s.account_remove(alice, &[], Cause::Request),
+    )
+    .await;
+    assert_eq!(removed, Ok(true));
     s.close().await;
 }
 
