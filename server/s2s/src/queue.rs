@@ -264,6 +264,11 @@ impl Queue {
         inner.send_singly_count = stanzas.min(inner.waiting.len());
     }
 
+    /// Whether a taken stanza must be confirmed before another is taken.
+    pub(crate) fn is_sending_singly(&self) -> bool {
+        self.inner.lock().send_singly_count > 0
+    }
+
     /// Stops counting a taken stanza against the limits, because it was confirmed or bounced.
     pub fn done(&self, waiting: &QueuedStanza) {
         self.remove_usage(&mut self.inner.lock(), 1, waiting.bytes());

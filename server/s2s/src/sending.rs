@@ -4,6 +4,8 @@
 //! A *pair* is a local and a remote domain with their queue. Important messages are also stored in the outbox under the number
 //! `outbound.outbox_seq`, and are deleted from there once they are confirmed.
 
+mod ack_schedule;
+
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use eider_xmpp::payload::ping;
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
+use self::ack_schedule::AckSchedule;
 use crate::Shared;
 use crate::channel::{StreamEnd, WRITE_HIGH_BYTES, Writer};
 use crate::delivery::{Outcome, Pair};
@@ -30,12 +33,6 @@ use crate::queue::QueuedStanza;
 
 /// The most domain pairs that one stream sends for. Additional pairs open their own streams.
 const PAIRS_MAX: usize = 16;
-/// The pause between an acknowledgement and the next request. Each costs both servers about as much as a message.
-const ACK_REQUEST_PAUSE: Duration = Duration::from_millis(100);
-/// The pause if the remote server has not handled all stanzas yet.
-const ACK_RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// After this many stanzas, an acknowledgement is requested without a pause.
-const ACK_REQUEST_STANZAS: u64 = 200;
 /// After this many bytes, an acknowledgement is requested even if one is pending. Socket buffers can hold more than a slow server
 /// reads within the timeout, so it must find requests along the way.
 const ACK_REQUEST_BYTES: usize = 64 * 1024;
@@ -84,9 +81,7 @@ pub struct Sending {
     /// How many stanzas were sent by this stream.
     sent: u64,
     ack_request: Option<AckRequest>,
-    /// The next acknowledgement is requested at this time, or when `sent` reaches the count below.
-    next_request_at: Instant,
-    next_request_after_sent: u64,
+    schedule: AckSchedule,
     bytes_since_request: usize,
     progress_pings: VecDeque<ProgressPing>,
     /// Since when this side has been waiting for `<enabled/>`, or for an acknowledgement that confirms more stanzas.
@@ -104,8 +99,7 @@ impl Sending {
             unconfirmed: VecDeque::new(),
             sent: 0,
             ack_request: None,
-            next_request_at: Instant::now(),
-            next_request_after_sent: 0,
+            schedule: AckSchedule::new(Instant::now()),
             bytes_since_request: 0,
             progress_pings: VecDeque::new(),
             awaiting_answer_since: None,
@@ -184,6 +178,7 @@ impl Sending {
                     self.bytes_since_request += stanza.as_bytes().len();
                     self.unconfirmed.push_back((pair_index, queued));
                     self.sent += 1;
+                    self.schedule.on_sent(&pair.queue);
                     is_more = true;
                 }
             }
@@ -194,8 +189,7 @@ impl Sending {
             self.request_ack(writer, now);
         }
 
-        let is_due = self.next_request_at <= now || self.next_request_after_sent <= self.sent;
-        if is_due && self.ack_request.is_none() && !self.unconfirmed.is_empty() {
+        if self.schedule.is_due(now) && self.ack_request.is_none() && !self.unconfirmed.is_empty() {
             self.request_ack(writer, now);
         }
 
@@ -223,6 +217,8 @@ impl Sending {
 
     /// XEP-0198 §4: requests an acknowledgement. Without XEP-0198, the answer to a ping shows that earlier stanzas were read.
     fn request_ack(&mut self, writer: &mut Writer<Secure>, now: Instant) {
+        self.schedule.on_requested();
+
         let mut ping = None;
         if self.ack_support == AckSupport::No {
             let mut unconfirmed = self.unconfirmed.iter().rev();
@@ -279,13 +275,7 @@ impl Sending {
             .take()
             .is_some_and(|request| request.sent > up_to);
         self.confirm(up_to);
-        let pause = if is_behind {
-            ACK_RETRY_PAUSE
-        } else {
-            ACK_REQUEST_PAUSE
-        };
-        self.next_request_at = now + pause;
-        self.next_request_after_sent = self.sent + ACK_REQUEST_STANZAS;
+        self.schedule.on_answered(is_behind, now);
         Ok(())
     }
 
@@ -325,8 +315,7 @@ impl Sending {
     fn confirm_requested(&mut self) {
         if let Some(ack_request) = self.ack_request.take() {
             self.confirm(ack_request.sent);
-            self.next_request_at = Instant::now() + ACK_REQUEST_PAUSE;
-            self.next_request_after_sent = self.sent + ACK_REQUEST_STANZAS;
+            self.schedule.on_answered(false, Instant::now());
         }
     }
 
@@ -380,7 +369,7 @@ impl Sending {
     pub fn wake_at(&self, time_limit: Duration) -> Option<Instant> {
         let will_request = self.ack_request.is_none() && !self.unconfirmed.is_empty();
         let timeout_at = self.awaiting_answer_since.map(|since| since + time_limit);
-        let request_at = will_request.then_some(self.next_request_at);
+        let request_at = will_request.then_some(self.schedule.pause_ends_at());
         timeout_at.into_iter().chain(request_at).min()
     }
 
