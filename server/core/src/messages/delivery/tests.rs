@@ -10,6 +10,7 @@ use bytes::Bytes;
 use eider_base::sealed_ids::{KEY_LEN_BYTES, SealedIds};
 
 use super::*;
+use crate::sessions::Entry;
 use crate::sessions::control::Control;
 use crate::sessions::ledger::{Acknowledged, Ledger};
 
