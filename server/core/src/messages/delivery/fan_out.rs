@@ -13,8 +13,8 @@ use crate::sessions::ledger::Holders;
 use crate::sessions::mailbox::{Delivery, Gap, Refused};
 use crate::sessions::{Entry, SessionHandle};
 
-/// Pushes a message and its carbon copies to an account's sessions, and records in the ledger which of them hold the debt. Succeeds
-/// if a session has accepted the message, or will read it from storage.
+/// Pushes a message and its carbon copies to an account's sessions, and records in the ledger which of them hold the debt.
+/// Succeeds if a session has accepted the message, or will read it from storage.
 pub(super) fn deliver_to_entry(
     entry: &mut Entry,
     incoming: &Incoming<'_>,
