@@ -78,7 +78,7 @@ pub enum Export {
 }
 
 pub(crate) const NOT_PERSONAL: &str = "not personal data";
-pub(crate) const BOOKKEEPING: &str = "the server's own bookkeeping";
+pub const BOOKKEEPING: &str = "the server's own bookkeeping";
 pub(crate) const FOR_ADMINISTRATORS: &str = "only for administrators";
 pub(crate) const FOR_THIS_SERVER: &str = "of no use on another server";
 pub(crate) const OF_OTHERS: &str = "other people's data";

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use eider_storage::owners::{Export, META_KEYS, OfAccount, Rows, TABLES, of_accounts};
+use eider_storage::owners::{BOOKKEEPING, Export, META_KEYS, OfAccount, Rows, TABLES, of_accounts};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Kind, Server, repository};
 use eider_tests::scripts::client::TIMEOUT;
@@ -31,8 +31,17 @@ struct Tables {
     not_copied: Vec<String>,
     /// SQL statements for the rows that the script cannot leave behind. `{id}` is her account's id.
     inserted: BTreeMap<String, String>,
+    /// The tables that an import may write to although they are declared as not exported, with the reason.
+    written_by_import: BTreeMap<String, String>,
     /// For each engine, the tables that need no row of hers, with the reason.
     without_row: BTreeMap<String, BTreeMap<String, String>>,
+}
+
+impl Tables {
+    fn read() -> Result<Tables> {
+        let file = repository().join("tests/tests/erasure/tables.toml");
+        Ok(toml::from_str(&std::fs::read_to_string(file)?)?)
+    }
 }
 
 /// One of her accounts. Both fields are SQL literals.
@@ -78,8 +87,7 @@ fn exists(database: &Database, table: &str, rows: Rows, accounts: &[Account]) ->
 /// Checks that everything in the database is declared, and that each table with personal data has a row of hers. Returns her
 /// accounts.
 pub(super) fn require_rows(database: &Database) -> Result<Vec<Account>> {
-    let file = repository().join("tests/tests/erasure/tables.toml");
-    let tables: Tables = toml::from_str(&std::fs::read_to_string(file)?)?;
+    let tables = Tables::read()?;
     let mut unknown = database.tables()?;
     unknown.retain(|name| TABLES.iter().all(|table| table.name != name.as_str()));
     unknown.retain(|name| !tables.not_copied.contains(name));
@@ -137,34 +145,47 @@ pub(super) async fn until_deleted(
     }
 }
 
-/// Exports the server, imports that into a new one, and looks for her rows there.
+/// Exports the server, imports that into a new one, and compares her rows there with the declarations.
 async fn check_export(life: &Life) -> Result<()> {
     let directory = life.server.directory.join("export");
     run(&life.server, &format!("export {}", directory.display()), "").await?;
-    let next = Server::start(Kind::Eider, &life.script_config)?;
+    // With this limit, one of her contact requests has to wait on the new server too.
+    let config = format!("{}\n[limits]\npending_requests = 1\n", life.script_config);
+    let next = Server::start(Kind::Eider, &config)?;
     // The command fails if the import skips anything. Its result is only shown in the errors below, which name the tables.
     let said = run(&next, &format!("import {}", directory.display()), "").await;
     let file = next.directory.join("data/eider.sqlite");
     let database = Database::Sqlite(rusqlite::Connection::open(file)?);
     let accounts = accounts(&database).map_err(|error| error.context(format!("{said:?}")))?;
-    let mut missing = Vec::new();
+
+    let excused = Tables::read()?.written_by_import;
+    let mut wrong = Vec::new();
     for table in TABLES {
         // `export` refers only to the first kind of rows that a table declares.
-        if let Export::Yes = table.export
-            && let Some(rows) = table.account.first().copied().and_then(rows_of)
-            && !exists(&database, table.name, rows, &accounts)?
-        {
-            missing.push(table.name);
+        let Some(rows) = table.account.first().copied().and_then(rows_of) else {
+            continue;
+        };
+        let has_row = exists(&database, table.name, rows, &accounts)?;
+        let is_as_declared = match table.export {
+            Export::Yes => has_row,
+            Export::No(BOOKKEEPING) => true,
+            Export::No(_) => !has_row || excused.contains_key(table.name),
+        };
+        if !is_as_declared {
+            wrong.push((table.name, table.export));
         }
     }
-    ensure!(missing.is_empty(), "not exported: {missing:?}\n{said:?}");
+    ensure!(
+        wrong.is_empty(),
+        "the export contradicts {wrong:?}\n{said:?}"
+    );
     Ok(())
 }
 
 async fn export_and_remove(postgres: Option<Postgres>) -> Result<()> {
     let life = Life::live(postgres).await?;
-    check_export(&life).await?;
     let accounts = require_rows(&life.database)?;
+    check_export(&life).await?;
     for host in HOSTS {
         run(&life.server, &format!("user remove {USER}@{host}"), "").await?;
     }

@@ -274,7 +274,7 @@ pub const TABLES: &[Table] = &[
         key: 2,
         account: &[Removed(Id("account")), Erased(Address("sender"))],
         host: WithOwner,
-        export: No(WAITING),
+        export: Yes,
         columns: &[
             ("account", Integer),
             ("sender", Text),
