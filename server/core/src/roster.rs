@@ -25,7 +25,8 @@ use bytes::Bytes;
 use eider_base::errors::storage_error;
 use eider_base::metrics::Metrics;
 use eider_storage::{
-    AccountId, Expect, PendingRequest, RosterChange, RosterItem, Storage, Subscription, Timestamp,
+    AccountId, Expect, PendingRequest, RequestStored, RosterChange, RosterItem, Storage,
+    Subscription, Timestamp,
 };
 use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
@@ -499,9 +500,8 @@ impl Rosters {
                         stanza: stanza_bytes,
                         at: now,
                     };
-                    let put = self.storage.pending_put(account, &request, limits.pending);
-                    if !put.await? {
-                        self.storage.waiting_request_add(account, &request).await?;
+                    let put = self.storage.request_put(account, &request, limits.pending);
+                    if put.await? != RequestStored::Pending {
                         return Err(Error::TooManyRequests);
                     }
                 }

@@ -203,7 +203,7 @@ pub use uploads::{
 };
 pub use user_search::{SearchEntry, UserSearch};
 pub use values::{AccountId, Run, Timestamp};
-pub use waiting_requests::WaitingRequests;
+pub use waiting_requests::{RequestStored, WaitingRequests};
 pub use words::is_unspaced;
 
 /// All database operations, behind one handle.

@@ -6,13 +6,51 @@
 use async_trait::async_trait;
 
 use crate::sql::{Row, Sql, statement};
-use crate::{AccountId, Error, PendingRequest, Timestamp};
+use crate::{AccountId, Error, PendingRequest, Roster, Timestamp};
 
 /// The limit for one account, which is enough for about 3,000 plain requests.
 const BYTES_MAX: i64 = 512 * 1024;
 
+/// The result of [`WaitingRequests::request_put`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RequestStored {
+    Pending,
+    Waiting,
+    /// There is no place for it, or an earlier request from its sender still waits.
+    No,
+}
+
 #[async_trait]
-pub trait WaitingRequests: Sql {
+pub trait WaitingRequests: Sql + Roster {
+    /// Stores a request as pending, or as waiting if `pending_max` other requests are pending.
+    async fn request_put(
+        &self,
+        account: AccountId,
+        request: &PendingRequest,
+        pending_max: u32,
+    ) -> Result<RequestStored, Error> {
+        if self.pending_put(account, request, pending_max).await? {
+            Ok(RequestStored::Pending)
+        } else if self.waiting_request_add(account, request).await? {
+            Ok(RequestStored::Waiting)
+        } else {
+            Ok(RequestStored::No)
+        }
+    }
+
+    /// The pending request from this sender, or else the waiting one.
+    async fn request_get(
+        &self,
+        account: AccountId,
+        from: &str,
+    ) -> Result<Option<PendingRequest>, Error> {
+        let sql = "SELECT sender, stanza, at, 0 AS is_waiting FROM pending_request WHERE account = $1 AND sender = $2
+                   UNION ALL SELECT sender, stanza, at, 1 FROM waiting_request WHERE account = $1 AND sender = $2
+                   ORDER BY is_waiting LIMIT 1";
+        let rows = self.select(statement!(sql, account, from)).await?;
+        rows.first(decode)
+    }
+
     /// Stores a request, unless one from this sender waits already or the account has reached the limit. Returns whether
     /// it was stored.
     async fn waiting_request_add(
@@ -60,7 +98,7 @@ pub trait WaitingRequests: Sql {
     }
 }
 
-impl<T: Sql> WaitingRequests for T {}
+impl<T: Sql + Roster> WaitingRequests for T {}
 
 fn decode(row: &Row) -> Result<PendingRequest, Error> {
     Ok(PendingRequest {

@@ -11,8 +11,8 @@ use eider_core::account::user_search;
 use eider_import::record::{Contact, Keys};
 use eider_net::stream::Kick;
 use eider_storage::{
-    DisabledBy, Error, LastActivity, LoginRecord, PendingRequest, RosterItem, Storage,
-    Subscription, Timestamp, VCard,
+    DisabledBy, Error, LastActivity, LoginRecord, PendingRequest, RequestStored, RosterItem,
+    Storage, Subscription, Timestamp, VCard,
 };
 use eider_xep::avatar::Avatars;
 use eider_xmpp::element::Element;
@@ -110,9 +110,7 @@ impl AccountValues {
             Key::Credentials => credentials_text(&self.record.credentials),
             Key::Contact(jid) => self.roster(storage).await?.items.get(jid).map(contact_text),
             Key::Request(from) => {
-                let mut all = storage.pending_list(id).await?;
-                all.extend(storage.waiting_request_list(id).await?);
-                let request = all.iter().find(|request| request.from == *from);
+                let request = storage.request_get(id, from).await?;
                 request.map(|request| String::from_utf8_lossy(&request.stanza).into_owned())
             }
             Key::VCard => storage.vcard_get(id).await?.map(|card| card.xml),
@@ -148,12 +146,9 @@ impl AccountValues {
         let (id, max) = (self.record.id, limits.pending_requests);
         // An earlier import may have left another version of it waiting.
         storage.waiting_request_remove(id, &request.from).await?;
-        if storage.pending_put(id, request, max).await?
-            || storage.waiting_request_add(id, request).await?
-        {
-            Ok(())
-        } else {
-            Err(exceeds_limit("pending_requests").into())
+        match storage.request_put(id, request, max).await? {
+            RequestStored::Pending | RequestStored::Waiting => Ok(()),
+            RequestStored::No => Err(exceeds_limit("pending_requests").into()),
         }
     }
 

@@ -7,7 +7,9 @@
 //! `Expect` is the precondition of `roster_put`, and its last argument limits the number of items. The last argument of
 //! `pending_put` limits the number of pending requests.
 
-use eider_storage::{Error, Expect, PendingRequest, RosterChange, RosterItem, Subscription};
+use eider_storage::{
+    Error, Expect, PendingRequest, RequestStored, RosterChange, RosterItem, Subscription,
+};
 
 use super::*;
 
@@ -144,14 +146,17 @@ pub async fn roster_expectations(bench: &mut Bench) {
     );
 }
 
-pub async fn pending_requests(bench: &mut Bench) {
-    let s = &bench.storage;
-    let alice = account(s, "alice").await;
-    let request = |from: &str, n: i64| PendingRequest {
+fn request(from: &str, n: i64) -> PendingRequest {
+    PendingRequest {
         from: from.into(),
         stanza: Bytes::from(format!("<presence n='{n}'/>")),
         at: at_second(n),
-    };
+    }
+}
+
+pub async fn pending_requests(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
     assert!(
         s.pending_put(alice, &request("b@example.org", 1), 2)
             .await
@@ -209,4 +214,23 @@ pub async fn pending_requests(bench: &mut Bench) {
     }
     let oldest = s.waiting_request_oldest("example.org", "alice").await;
     assert!(oldest.unwrap().is_none());
+
+    pending_else_waiting(s).await;
+}
+
+async fn pending_else_waiting(s: &Arc<dyn Storage>) {
+    let bob = account(s, "bob").await;
+    // Each row has a request's sender and time, the limit, the result, and the time of the request that is then found.
+    for (from, n, max, stored, found) in [
+        ("a@x", 1, 1, RequestStored::Pending, 1),
+        ("b@x", 2, 1, RequestStored::Waiting, 2),
+        ("b@x", 3, 1, RequestStored::No, 2),
+        ("b@x", 4, 2, RequestStored::Pending, 4),
+    ] {
+        let put = s.request_put(bob, &request(from, n), max).await;
+        assert_eq!(put.unwrap(), stored);
+        let got = s.request_get(bob, from).await;
+        assert_eq!(got.unwrap(), Some(request(from, found)));
+    }
+    assert_eq!(s.request_get(bob, "c@x").await.unwrap(), None);
 }

@@ -17,8 +17,8 @@ use eider_storage::{
     ArchiveDefault, ArchiveFilter, ArchivePage, ArchivePreferences, ArchiveRetention, ArchivedRow,
     BlockList, Cause, DebtTotals, Direction, Expect, LastActivity, LoginRecord, PageRequest,
     PendingRequest, PosRange, PublishConditions, PubsubExtraChanges, PubsubItem, PubsubNode,
-    PubsubRelation, PubsubRetention, ResendKey, Reserved, RosterItem, RosterSnapshot, SavedSession,
-    SentRow, Upload, UploadLimits, VCard, Watermark, WordRange,
+    PubsubRelation, PubsubRetention, RequestStored, ResendKey, Reserved, RosterItem,
+    RosterSnapshot, SavedSession, SentRow, Upload, UploadLimits, VCard, Watermark, WordRange,
 };
 
 use super::nobodys::EXEMPT_CALLS;
@@ -358,6 +358,8 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
         "roster_remove",
         s.roster_remove(eve, bob).await.unwrap().is_none(),
     );
+    let own = s.request_get(eve, bob).await.unwrap();
+    coverage.check("request_get", own.is_none());
     coverage.check("pending_has", !s.pending_has(eve, bob).await.unwrap());
     coverage.check(
         "pending_list",
@@ -386,6 +388,8 @@ async fn roster_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Cover
     s.waiting_request_remove(eve, bob).await.unwrap();
     let alices = oldest("alice").await.unwrap();
     coverage.check("waiting_request_remove", alices.is_some());
+    let stored = s.request_put(eve, &request(bob), 9).await.unwrap();
+    coverage.check("request_put", stored == RequestStored::Pending);
 }
 
 async fn group_calls(s: &Arc<dyn Storage>, eve: AccountId, coverage: &mut Coverage) {
