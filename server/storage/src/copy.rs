@@ -25,6 +25,7 @@ use crate::postgres::damage::{DAMAGE_KEY, count_rows};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::progress::Meter;
+use crate::reports::DELETE_COPIES_OF_CLOSED_REPORTS;
 use crate::sqlite::maintenance::open_to_read;
 use crate::sqlite::{
     ConnectionPurpose, connect, migrate as sqlite_migrate, tables as sqlite_tables,
@@ -53,11 +54,6 @@ const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 /// reused. Positions are then set to the current time in microseconds, as on PostgreSQL, unless they are already higher because a
 /// clock was ahead.
 const RESTORE_ADVANCE: i64 = 1 << 32;
-
-/// Deletes the copies of reported messages that Eider 0.3 kept when it closed a report. Migration 48 does the same, but the rows
-/// of an older source arrive after the migrations.
-const DELETE_COPIES_OF_CLOSED_REPORTS: &str = "DELETE FROM reported_message
-     WHERE report IN (SELECT id FROM abuse_report WHERE closed_at IS NOT NULL)";
 
 /// The schema whose migration writes [`UNRECORDED`]. It finds no accounts in the empty target of a copy.
 const FIRST_RECORDING_SCHEMA: i64 = 49;
@@ -416,7 +412,8 @@ impl Side {
     async fn finish_copy(&mut self, final_statements: &[String]) -> Result<(), Error> {
         let unmark = format!("DELETE FROM meta WHERE key IN ('{UNFINISHED_KEY}', '{DAMAGE_KEY}')");
         let mut statements = final_statements.to_vec();
-        statements.extend([DELETE_COPIES_OF_CLOSED_REPORTS.to_owned(), unmark]);
+        statements.extend(DELETE_COPIES_OF_CLOSED_REPORTS.map(str::to_owned));
+        statements.push(unmark);
         // The source's `meta` has replaced the target's, and an older source does not say who can use the target's schema.
         statements.extend(schema_version::declaration(match self {
             Side::Sqlite(_) => sqlite_migrate::MIGRATIONS,

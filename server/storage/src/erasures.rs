@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 
+use crate::owners::Rows;
 use crate::sql::{Dialect, Sql, Transaction, Workload, statement};
 use crate::{AccountId, Cause, Error, Position, owners};
 
@@ -96,6 +97,7 @@ fn forget_statements(dialect: Dialect) -> Vec<String> {
     );
     let address = bytes("$1");
     let empty = bytes("''");
+    let is_reported = Rows::Address("reported").condition("NULL", "$1");
     let mut statements = vec![
         format!(
             "UPDATE room_gone SET reason = NULL WHERE 'room_destroyed_by/' || name || '@' || service IN (SELECT key {destroyed})"
@@ -105,6 +107,7 @@ fn forget_statements(dialect: Dialect) -> Vec<String> {
         format!(
             "UPDATE meta SET value = {empty} WHERE key = 'first_account' AND value = {address}"
         ),
+        format!("UPDATE abuse_report SET evidence = '' WHERE evidence <> '' AND ({is_reported})"),
     ];
     statements.extend(owners::on_erasure("$1"));
     statements

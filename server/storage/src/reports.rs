@@ -29,7 +29,7 @@ pub struct Report {
     pub to_third_party: bool,
     /// Whether another server has forwarded it.
     pub is_received: bool,
-    /// The `<forwarded/>` messages that came with a received report.
+    /// The `<forwarded/>` messages that came with a received report. They are deleted when a local report's copies would be.
     pub evidence: String,
     pub forwarded_at: Option<Timestamp>,
     pub closed_at: Option<Timestamp>,
@@ -156,7 +156,8 @@ pub trait Reports: Sql {
         self.select(statement!(sql, id)).await?.all(read_copy)
     }
 
-    /// Deletes at most `limit` copies of a host's messages from before a time, and returns their number.
+    /// Deletes at most `limit` copies of a host's messages from before a time, and the messages of as many reports that it has
+    /// received before that time. Returns the number of changed rows.
     async fn report_copies_expire(
         &self,
         host: &str,
@@ -164,9 +165,14 @@ pub trait Reports: Sql {
         limit: u32,
         _cause: Cause,
     ) -> Result<u64, Error> {
-        let sql = "DELETE FROM reported_message WHERE (report, stanza_id) IN
+        let local = "DELETE FROM reported_message WHERE (report, stanza_id) IN
                    (SELECT * FROM (SELECT report, stanza_id FROM reported_message WHERE host = $1 AND at < $2 LIMIT $3) AS batch)";
-        let transaction = Transaction::of([statement!(sql, host, before, limit)]);
+        let received = "UPDATE abuse_report SET evidence = '' WHERE id IN
+                  (SELECT * FROM (SELECT id FROM abuse_report WHERE host = $1 AND at < $2 AND evidence <> '' LIMIT $3) AS batch)";
+        let transaction = Transaction::of([
+            statement!(local, host, before, limit),
+            statement!(received, host, before, limit),
+        ]);
         self.transact(transaction.for_maintenance()).await
     }
 
@@ -191,10 +197,17 @@ impl<T: Sql> Reports for T {}
 
 /// The statements that close a report.
 pub(crate) fn closing(id: &str, at: Timestamp) -> [Statement; 2] {
-    let close = "UPDATE abuse_report SET closed_at = $2 WHERE id = $1";
+    let close = "UPDATE abuse_report SET closed_at = $2, evidence = '' WHERE id = $1";
     let delete = "DELETE FROM reported_message WHERE report = $1";
     [statement!(close, id, at), statement!(delete, id)]
 }
+
+/// Deletes the messages that older versions kept when they closed a report. Migration 48 does the same, but a copy or a restore
+/// writes the rows of an older source after the migrations.
+pub(crate) const DELETE_COPIES_OF_CLOSED_REPORTS: [&str; 2] = [
+    "DELETE FROM reported_message WHERE report IN (SELECT id FROM abuse_report WHERE closed_at IS NOT NULL)",
+    "UPDATE abuse_report SET evidence = '' WHERE closed_at IS NOT NULL AND evidence <> ''",
+];
 
 const SELECT: &str = "SELECT id, host, at, reporter, reported, reason, content, messages, consent, received, evidence,
                       forwarded_at, closed_at FROM abuse_report";

@@ -14,7 +14,7 @@
 use super::ColumnType::{Bytes, Integer, Text};
 use super::Table;
 use crate::owners::Export::{No, Yes};
-use crate::owners::OfAccount::{Erased, Kept, Removed};
+use crate::owners::OfAccount::{Erased, InCode, Kept, Removed};
 use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays, WithOwner};
 use crate::owners::Rows::{Address, Id};
 use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
@@ -96,13 +96,14 @@ pub(super) const IDEMPOTENCY_KEY: Table = Table {
 };
 
 /// `consent` has the bits 1 (may be forwarded to the origin) and 2 (to third parties). A `received` report is from a remote
-/// server, and has the messages that came with it in `evidence`.
+/// server, and has the messages that came with it in `evidence`, which an erasure of the reported account clears.
 pub(super) const ABUSE_REPORT: Table = Table {
     name: "abuse_report",
     key: 1,
     account: &[
         Kept(Address("reporter"), EVIDENCE),
         Kept(Address("reported"), EVIDENCE),
+        InCode("storage/src/erasures.rs"),
     ],
     host: Column("host"),
     export: No(FOR_ADMINISTRATORS),

@@ -256,6 +256,7 @@ macro_rules! conformance {
             erasures::erasures_are_listed_once_and_due_until_finished, erasures::an_erasure_forgets_only_its_own_address,
             reports::the_newest_reports_stay, reports::closed_reports_go_first_and_a_flood_displaces_itself,
             reports::copies_last_until_expiry_erasure_or_the_end_of_their_report,
+            reports::received_messages_last_until_expiry_erasure_or_closing,
             transfers::reservations_never_exceed_a_quota,
             transfers::records_are_listed_and_swept,
             quotas::own_quotas_replace_those_of_the_configuration, quotas::each_reference_changes_a_credit_once,

@@ -376,7 +376,7 @@ async fn a_restored_older_backup_allows_a_rollback_and_a_new_backup() {
     }
 }
 
-/// Version 0.3 closed a report without deleting its copies of the reported messages.
+/// Version 0.3 closed a report without deleting its copies of the reported messages, and 0.6.0 kept those from another server.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
     let directory = Directory::new();
@@ -393,7 +393,8 @@ async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
         INSERT INTO account (id, host, localpart, credentials, created_at, last_login) VALUES (7, 'h', 'a', x'00000000', 1, 2);
         INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
         VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
-        INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report";
+        INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report;
+        UPDATE abuse_report SET evidence = '<forwarded/>'";
     file.execute_batch(rows).expect("fills it");
     drop(file);
 
@@ -412,6 +413,9 @@ async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
         assert_eq!(named_by[&AccountId(7)], eider_storage::NamedBy::Unknown);
         assert_eq!(s.report_copies("open").await.unwrap().len(), 1);
         assert!(s.report_copies("closed").await.unwrap().is_empty());
+        for (id, evidence) in [("open", "<forwarded/>"), ("closed", "")] {
+            assert_eq!(s.report_get(id).await.unwrap().unwrap().evidence, evidence);
+        }
         s.close().await;
     }
 }

@@ -157,3 +157,44 @@ pub async fn copies_last_until_expiry_erasure_or_the_end_of_their_report(bench: 
     s.report_add(&report(3), &[], 1, &[]).await.unwrap();
     assert!(s.report_copies("id1").await.unwrap().is_empty());
 }
+
+pub async fn received_messages_last_until_expiry_erasure_or_closing(bench: &mut Bench) {
+    let s = &bench.storage;
+    let cases = [
+        (1, "expired@example.org", ""),
+        (2, "bob@example.org", ""),
+        (3, "bob@example.org/phone", ""),
+        (4, "closed@example.org", ""),
+        (5, "jimbob@example.org", "<forwarded/>"),
+    ];
+    let received = |n: i64, reported: &str, evidence: &str| Report {
+        reported: reported.into(),
+        is_received: true,
+        evidence: evidence.into(),
+        ..report(n)
+    };
+    for (n, reported, _) in cases {
+        let new = received(n, reported, "<forwarded/>");
+        s.report_add(&new, &[], 9, &[]).await.unwrap();
+    }
+
+    // Maintenance repeats the call until it returns 0.
+    for (host, changed) in [("example.net", 0), ("example.org", 1), ("example.org", 0)] {
+        let expired = s.report_copies_expire(host, at_second(2), 9, Cause::Request);
+        assert_eq!(expired.await.unwrap(), changed);
+    }
+    s.erasure_forget("bob@example.org", Cause::Request)
+        .await
+        .unwrap();
+    s.report_mark("id4", ReportMark::Closed, at_second(6))
+        .await
+        .unwrap();
+
+    for (n, reported, evidence) in cases {
+        let expected = Report {
+            closed_at: (n == 4).then_some(at_second(6)),
+            ..received(n, reported, evidence)
+        };
+        assert_eq!(s.report_get(&expected.id).await.unwrap(), Some(expected));
+    }
+}
