@@ -50,6 +50,20 @@ async fn log_in(server: &Server, user: &str, password: &str) -> Result<Client> {
     Client::log_in(Transport::Direct, server, (user, password), "desk").await
 }
 
+/// Sends a `muc#admin` or `muc#owner` request to [`ROOM`], and returns the summary of the answer.
+async fn ask_room(client: &mut Client, kind: &str, payload: &str) -> Result<String> {
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#{kind}'>{payload}</query>");
+    let iq = format!("<iq type='set' id='room' to='{ROOM}'>{query}</iq>");
+    client.send(iq.as_bytes()).await?;
+    let answer = client.until(|node| node.name == "iq" && node.attr("id") == Some("room"));
+    Ok(answer.await?.summary())
+}
+
+async fn set_affiliation(client: &mut Client, jid: &str, affiliation: &str) -> Result<String> {
+    let item = format!("<item jid='{jid}' affiliation='{affiliation}'/>");
+    ask_room(client, "admin", &item).await
+}
+
 async fn works(server: &Server, token: &str) -> Result<bool> {
     let answer = server.api(token, "status", Value::Null).await?;
     ensure!(matches!(answer.status, 200 | 401), "{answer:?}");
@@ -117,7 +131,7 @@ async fn with_team() -> Result<Server> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_file_demotes_people_and_no_command_pretends_to() -> Result<()> {
+async fn the_file_demotes_people_and_no_command_or_app_pretends_to() -> Result<()> {
     let server = with_team().await?;
     for command in [
         format!("room set {ROOM} --none Anna@localhost"),
@@ -139,6 +153,23 @@ async fn the_file_demotes_people_and_no_command_pretends_to() -> Result<()> {
     let shown = server.json_rows(&["room", "show", ROOM])?;
     assert_eq!(shown[0]["owners"], json!(["anna@localhost"]));
     assert_eq!(shown[0]["members"], json!(["bot@localhost"]));
+
+    let mut anna = log_in(&server, "anna", "by-hand-password").await?;
+    for (affiliation, expected) in [
+        ("none", "not-allowed"),
+        ("admin", "iq result"),
+        ("member", "iq result"),
+        ("outcast", "iq result"),
+        ("none", "iq result"),
+    ] {
+        let answer = set_affiliation(&mut anna, "bot@localhost", affiliation).await?;
+        ensure!(answer.ends_with(expected), "{affiliation}: {answer}");
+    }
+    let form = "<x xmlns='jabber:x:data' type='submit'>\
+                <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>\
+                <field var='muc#roomconfig_roomowners'><value>bot@localhost</value></field></x>";
+    let answer = ask_room(&mut anna, "owner", form).await?;
+    ensure!(answer.ends_with("not-allowed"), "{answer}");
     Ok(())
 }
 
@@ -323,6 +354,10 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
             .await?
             .contains("anna")
     );
+    for affiliation in ["member", "none"] {
+        let answer = set_affiliation(&mut squatter, "anna@localhost", affiliation).await?;
+        assert_eq!(answer, "iq result");
+    }
 
     // The cures.
     server.change_config(&TEAM.replace("complete = true\nsettings", "adopt = true\nsettings"))?;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use eider_storage::Timestamp;
 use eider_xmpp::jid::BareJid;
+use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::{datetime, sasl};
 use serde::{Deserialize, Serialize};
 
@@ -153,6 +154,26 @@ impl Config {
     /// Whether any account, group, room or token is declared.
     pub fn has_declarations(&self) -> bool {
         self.accounts.len() + self.groups.len() + self.rooms.len() + self.tokens.len() > 0
+    }
+
+    /// The affiliation that a room's declaration would give back to `jid` after a change from `before` to `after`. A ban
+    /// returns `None`, because no declaration lifts it.
+    pub fn restored_affiliation(
+        &self,
+        room: &str,
+        jid: &str,
+        before: Affiliation,
+        after: Affiliation,
+    ) -> Option<Affiliation> {
+        if after == Affiliation::Outcast || after >= before {
+            return None;
+        }
+
+        let declared = self.rooms.iter().find(|one| one.name == room)?;
+        let mut lists = declared.lists().into_iter();
+        let (listed, _) =
+            lists.find(|(_, people)| people.unwrap_or_default().iter().any(|one| one == jid))?;
+        Affiliation::from_name(listed).filter(|listed| *listed > after)
     }
 
     /// The host whose group chat service has this room's domain.

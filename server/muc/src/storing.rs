@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use eider_base::errors::storage_error;
 use eider_base::fault::{self, Point};
-use eider_core::account::changes::keep_room_claim;
+use eider_core::account::changes::{Mark, keep_room_claim};
 use eider_core::account::succession;
 use eider_core::conversations;
 use eider_core::hooks::room_members;
@@ -138,12 +138,50 @@ impl Task {
         }
         if let Update::RankChanges(ranks) | Update::Config(_, ranks) = update {
             room.check_muted_reservation(ranks)?;
+            self.check_declared(room, ranks).await?;
             self.shared.check_new_members(room, ranks).await?;
             self.shared.check_new_subscribers(room, ranks).await?;
             self.check_registration(room, ranks).await?;
             self.shared.check_reservations(room, ranks).await?;
         }
         Ok(())
+    }
+
+    /// Refuses a user's request to remove or demote somebody whom the configuration lists, because the server would undo it.
+    async fn check_declared(&self, room: &Room, ranks: &RankChanges) -> Result<(), StanzaError> {
+        let Some(by) = &ranks.by else {
+            return Ok(());
+        };
+        let config = self.shared.config.borrow().clone();
+        let address = room.jid.as_str();
+        let would_be_undone = ranks.affiliations.iter().any(|row| {
+            let before = room.affiliations.own(&row.jid);
+            let after = Affiliation::from_name(&row.affiliation).unwrap_or_default();
+            let is_leaving = row.jid == by.from.bare.as_str() && after == Affiliation::None;
+            !is_leaving
+                && config
+                    .restored_affiliation(address, &row.jid, before, after)
+                    .is_some()
+        });
+        if !would_be_undone {
+            return Ok(());
+        }
+        let Some(host) = config.host_of_room(address) else {
+            return Ok(());
+        };
+
+        // The declaration does not apply to a user's own room that has the same name.
+        let claim = Mark::DeclaredRoom {
+            host: &host.name,
+            room: address,
+        };
+        let claimed = claim.get(&*self.shared.storage).await;
+        if claimed.map_err(|error| storage_error(&error))? != Some(room.created_at) {
+            return Ok(());
+        }
+        let text = "the server's configuration lists this person, so the server would undo this; \
+                    ask its administrator to change the list, or ban the person";
+        Err(refuse(StanzaCondition::NotAllowed).text(text))
     }
 
     /// Checks a registration (XEP-0045 §7.10), with which a non-member requests membership (`pending`) or only reserves a

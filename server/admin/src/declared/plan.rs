@@ -13,7 +13,6 @@ use std::fmt;
 use eider_config::{Config, Secret};
 use eider_storage::{AccountSource, NamedBy};
 
-pub(super) use self::rooms::rank;
 use super::stored::{Holder, Person, Stored, StoredRoom, parts};
 use crate::operations::declared::{ConfigChanges, Conflict, PlannedChange};
 use crate::operations::{Operation, Request};

@@ -2,8 +2,8 @@
 
 use eider_config::Config;
 use eider_storage::SharedGroup;
+use eider_xmpp::payload::muc::Affiliation;
 
-use super::plan::rank;
 use crate::protocol::Failure;
 
 fn refusal(what: &str) -> Failure {
@@ -43,7 +43,7 @@ pub(crate) fn check_group(
     Ok(())
 }
 
-/// Checks the change of somebody's affiliation with a room. A ban is allowed, because no declaration lifts it.
+/// Checks the change of somebody's affiliation with a room.
 pub(crate) fn check_affiliation(
     config: &Config,
     room: &str,
@@ -51,14 +51,11 @@ pub(crate) fn check_affiliation(
     before: &str,
     after: &str,
 ) -> Result<(), Failure> {
-    if after == "outcast" || rank(after) >= rank(before) {
+    let [before, after] =
+        [before, after].map(|name| Affiliation::from_name(name).unwrap_or_default());
+    let Some(listed) = config.restored_affiliation(room, jid, before, after) else {
         return Ok(());
-    }
-    let declared = config.rooms.iter().filter(|one| one.name == room);
-    for (listed, people) in declared.flat_map(|one| one.lists()) {
-        if rank(listed) > rank(after) && people.unwrap_or_default().iter().any(|one| one == jid) {
-            return Err(refusal(&format!("{jid} among the {listed}s of {room}")));
-        }
-    }
-    Ok(())
+    };
+    let listed = listed.as_str();
+    Err(refusal(&format!("{jid} among the {listed}s of {room}")))
 }

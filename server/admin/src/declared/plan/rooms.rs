@@ -16,7 +16,7 @@ const PERSISTENT: &str = "persistentroom";
 /// Pairs of a field's name and a value, or of an address and an affiliation.
 type Pairs = Vec<(String, String)>;
 
-pub(crate) fn rank(affiliation: &str) -> usize {
+fn rank(affiliation: &str) -> usize {
     let ranks = ["member", "admin", "owner"];
     let found = ranks.iter().position(|one| *one == affiliation);
     found.map_or(0, |at| at + 1)
