@@ -104,7 +104,12 @@ impl Config {
     /// The configured or default directory for uploads. [`Config::upload_place`] decides whether it is in use.
     pub fn upload_directory(&self) -> PathBuf {
         let configured = self.uploads.directory.clone();
-        configured.unwrap_or_else(|| self.data_directory.join("uploads"))
+        configured.unwrap_or_else(|| self.default_upload_directory())
+    }
+
+    /// The directory for uploads if `uploads.directory` is not set.
+    pub fn default_upload_directory(&self) -> PathBuf {
+        self.data_directory.join("uploads")
     }
 
     /// Whether this host's accounts may upload files, which requires the feature, a store and a web listener.

@@ -138,7 +138,7 @@ const OVERRIDES: &[(&str, &str, &str)] = &[
         "/var/lib/eider/replaced-1893456000000000",
     ),
     (
-        "bucket-replaced-directory",
+        "upload-directory-replaced",
         "replaced",
         "/var/lib/eider/uploads",
     ),

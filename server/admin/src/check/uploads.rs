@@ -1,6 +1,7 @@
 //! Checks uploads (XEP-0363) by uploading and downloading a small file as a web client would, with a directory or a bucket.
 
 use std::fmt::Display;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use axum::http::{HeaderName, Method, StatusCode, Uri, header};
@@ -79,10 +80,10 @@ const VERSIONED: Kind = Kind {
 };
 
 const REPLACED: Kind = Kind {
-    id: "bucket-replaced-directory",
+    id: "upload-directory-replaced",
     severity: Severity::Warning,
     symptom: Symptom::Web,
-    what: "uploads are stored in a bucket, but {replaced} still has files",
+    what: "uploads are stored elsewhere, but {replaced} still has files",
     effect: "expiry and erasures do not reach these files",
     remedy: "check that an earlier upload can be downloaded, and then delete the directory",
 };
@@ -127,12 +128,24 @@ pub async fn check_versioning(config: &Config) -> Option<Finding> {
     keeps.then(|| VERSIONED.finding(&[("bucket", &name)]))
 }
 
-/// Warns of the files that a move to a bucket has left behind. Only the operator knows whether all of them were copied.
+/// Warns of the files that a move to another store has left behind. Only the operator knows whether all of them were copied.
 pub(super) fn check_replaced(config: &Config) -> Option<Finding> {
-    let UploadPlace::Bucket(..) = config.upload_place()? else {
-        return None;
+    let directory = match config.upload_place()? {
+        UploadPlace::Bucket(..) => config.upload_directory(),
+        UploadPlace::Folder(current) => {
+            // The default directory may be the current one under another name, or contain it.
+            let default = config.default_upload_directory();
+            let inode = |path: &Path| path.metadata().ok().map(|meta| (meta.dev(), meta.ino()));
+            let current = current.canonicalize().ok()?;
+            if current
+                .ancestors()
+                .any(|path| inode(path) == inode(&default))
+            {
+                return None;
+            }
+            default
+        }
     };
-    let directory = config.upload_directory();
 
     let entries = |path: &Path| std::fs::read_dir(path).into_iter().flatten().flatten();
     let mut files = entries(&directory).flat_map(|folder| entries(&folder.path()));
@@ -337,7 +350,7 @@ mod tests {
     use crate::protocol::FailureKind;
 
     #[test]
-    fn files_that_a_move_to_a_bucket_has_left_are_reported() {
+    fn files_that_a_move_has_left_are_reported() {
         let name = format!("eider-replaced-uploads-{}", std::process::id());
         let mut config = Config {
             data_directory: std::env::temp_dir().join(name),
@@ -349,6 +362,16 @@ mod tests {
         std::fs::write(folder.join(id.unwrap()), "photo").unwrap();
         assert!(check_replaced(&config).is_none());
 
+        let link = config.data_directory.join("link");
+        std::os::unix::fs::symlink("uploads", &link).unwrap();
+        let shared = config.data_directory.join("shared");
+        std::fs::create_dir(&shared).unwrap();
+        for (directory, is_reported) in [(link, false), (folder, false), (shared, true)] {
+            config.uploads.directory = Some(directory);
+            assert_eq!(check_replaced(&config).is_some(), is_reported);
+        }
+
+        config.uploads.directory = None;
         config.uploads.bucket.name = Some("files".to_owned());
         assert!(check_replaced(&config).is_some());
         std::fs::remove_dir_all(&config.data_directory).unwrap();
