@@ -434,15 +434,18 @@ async fn a_moderated_message_takes_only_its_writers_file_with_it() -> Result<()>
     let (server, room) = (&bench.server, "team@conference.localhost");
     server.add_accounts(&["bert".to_owned()], "pencil").await?;
     let mut bert = bench::log_in(server, "bert").await?;
-    let (own, other) = (
-        slot(&mut anna, "a.txt", 3, "").await?,
-        slot(&mut bert, "b.txt", 3, "").await?,
-    );
-    browser.exchange(&own, b"abc").await?;
+    let other = slot(&mut bert, "b.txt", 3, "").await?;
     browser.exchange(&other, b"abc").await?;
+    // More files than one page of a retraction has.
+    let mut own = Vec::new();
+    for _ in 0..39 {
+        let url = slot(&mut anna, "a.txt", 3, "").await?.get;
+        ensure!(browser.put(&url, b"abc").await? == 201);
+        own.push(url);
+    }
     crate::commands::run(
         server,
-        &format!("room create {room} membersonly=0 --owner anna@localhost"),
+        &format!("room create {room} membersonly=0 --owner bert@localhost"),
         "",
     )
     .await?;
@@ -453,14 +456,17 @@ async fn a_moderated_message_takes_only_its_writers_file_with_it() -> Result<()>
     anna.send(join.as_bytes()).await?;
     anna.until(|node| node.children().any(|child| child.name == "subject"))
         .await?;
-    let message = format!(
-        "<message type='groupchat' id='m' to='{room}'><body>{} {}</body></message>",
-        other.get, own.get
-    );
-    anna.send(message.as_bytes()).await?;
-    anna.until(|node| node.attr("id") == Some("m")).await?;
+    for (number, links) in own.chunks(13).enumerate() {
+        let id = format!("m{number}");
+        let body = format!("<body>{} {}</body>", other.get, links.join(" "));
+        let message = format!("<message type='groupchat' id='{id}' to='{room}'>{body}</message>");
+        anna.send(message.as_bytes()).await?;
+        anna.until(|node| node.attr("id") == Some(id.as_str()))
+            .await?;
+    }
 
-    crate::commands::run(server, "room retract anna@localhost", "").await?;
+    // The removal would keep the files that the retraction has not yet deleted.
+    crate::commands::run(server, "user remove --retract anna@localhost", "").await?;
     bench.until_files(1).await?;
     ensure!(browser.get(&other.get, "").await?.status == 200);
     Ok(())

@@ -10,13 +10,16 @@ use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::retraction::Moderated;
 use eider_xmpp::stanza::Stanza;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
+use crate::moderation::Redaction;
 use crate::service::Rooms;
 use crate::task::{Job, RoomState, Task, Work};
 
 /// Archive rows per page. The room handles other jobs between two pages.
 const PAGE_ROWS: u32 = 100;
+/// A page also ends once it has this many files. Each needs a search, and another member's request for the page has a timeout.
+const PAGE_FILES: usize = 20;
 
 /// The number of retracted messages, and the last position that was read, or `None` if no row was left.
 pub(crate) type Outcome = (u32, Option<i64>);
@@ -173,8 +176,7 @@ impl Rooms {
 }
 
 impl Task {
-    /// Submits the retractions of one page, and replies when the occupants have been sent all of them. A separate task waits
-    /// for that, because the room's own task must finish the commits. The room itself appears as the moderator.
+    /// Retracts the messages of one page. The room itself appears as the moderator.
     pub(crate) async fn retract_page(&mut self, order: RetractJob) {
         let RetractJob {
             filter,
@@ -202,9 +204,13 @@ impl Task {
             occupant_id: &occupant_id,
             reason: reason.as_deref(),
         };
-        let (last, now) = (rows.last().map(|row| row.pos.0), clock::timestamp());
-        let mut retractions = Vec::new();
+        let now = clock::timestamp();
+        let (mut retractions, mut last, mut files) = (Vec::new(), None, 0);
         for row in rows {
+            if files >= PAGE_FILES {
+                break;
+            }
+            last = Some(row.pos.0);
             if let Some(message) = Stanza::parse_stored(row.bytes.clone())
                 .ok()
                 .filter(has_content)
@@ -224,11 +230,27 @@ impl Task {
                     return;
                 };
                 let redaction = room.redaction_for(&versions, &retracted);
-                retractions.push((announcement, redaction.with_files(&row.peer, &versions)));
+                let redaction = redaction.with_files(&row.peer, &versions);
+                files += redaction.file_count();
+                retractions.push((announcement, redaction));
             }
         }
+        self.commit_page(retractions, to_archive, last, reply).await;
+    }
+
+    /// Replies when the occupants have been sent all retractions, and the files have been deleted: a removal of the sender may
+    /// follow, after which her files stay. A separate task waits, because the room's own task must finish the commits.
+    async fn commit_page(
+        &mut self,
+        retractions: Vec<(Stanza, Redaction)>,
+        to_archive: bool,
+        last: Option<i64>,
+        reply: oneshot::Sender<Outcome>,
+    ) {
+        let (guard, mut deletions) = mpsc::channel(1);
         let mut commits = Vec::new();
-        for (announcement, redaction) in retractions {
+        for (announcement, mut redaction) in retractions {
+            redaction.deletion_guard = Some(guard.clone());
             let (done, committed) = oneshot::channel();
             let from = self.jid.to_jid();
             self.commit(announcement, from, to_archive, redaction, Some(done))
@@ -242,6 +264,7 @@ impl Task {
                     return;
                 }
             }
+            deletions.recv().await;
             let _ = reply.send((count, last));
         });
     }

@@ -23,7 +23,7 @@ use eider_xmpp::payload::muc::Role;
 use eider_xmpp::payload::retraction::{self, Moderated};
 use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::{Child, Fragment, Kind, Stanza, error_reply, iq_result};
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::task::{Committing, RoomState, Task};
@@ -104,6 +104,8 @@ pub struct Redaction {
     retracted: Vec<Fragment>,
     /// The writer of a moderated message, and the ids of the files that may be deleted with it.
     files: Option<(BareJid, Vec<String>)>,
+    /// Held until the deletion of the files has ended, so that a command can wait for the channel to close.
+    pub(crate) deletion_guard: Option<mpsc::Sender<()>>,
     /// The room's announcement, if the sender's own would end her anonymity.
     anonymous_announcement: Option<Box<Stanza>>,
 }
@@ -120,6 +122,10 @@ impl Redaction {
             self.files = BareJid::parse(writer).ok().map(|writer| (writer, ids));
         }
         self
+    }
+
+    pub(crate) fn file_count(&self) -> usize {
+        self.files.as_ref().map_or(0, |(_, ids)| ids.len())
     }
 }
 
@@ -149,6 +155,7 @@ impl Room {
             ids: versions.iter().map(id).collect(),
             retracted: retracted.to_vec(),
             files: None,
+            deletion_guard: None,
             anonymous_announcement: None,
         }
     }
@@ -374,6 +381,7 @@ impl Task {
         };
         let (room, storage) = (room.id(), self.shared.storage.clone());
         let config = self.shared.config.borrow().clone();
+        let guard = redaction.deletion_guard.clone();
         tasks::spawn(async move {
             for id in ids {
                 let deleted = file_use::delete_moderated(&*storage, &config, room, &writer, &id);
@@ -381,6 +389,7 @@ impl Task {
                     tracing::warn!(%error, %writer, "cannot delete the file of a moderated message");
                 }
             }
+            drop(guard);
         });
     }
 
