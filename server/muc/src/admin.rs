@@ -58,7 +58,7 @@ fn malformed(error: admin::Error) -> StanzaError {
 
 impl Room {
     /// The requester's affiliation and role. Only occupants and subscribers have a role.
-    fn rank_of(&self, input: &Incoming) -> Rank {
+    pub(crate) fn rank_of(&self, input: &Incoming) -> Rank {
         let occupant = self.participant(input).ok();
         Rank {
             affiliation: self.affiliations.of(&input.from.bare),

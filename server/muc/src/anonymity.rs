@@ -12,6 +12,7 @@ use crate::access::is_of_same_host;
 use crate::affiliation::Entry;
 use crate::change::{Change, Update};
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
+use crate::earlier_pseudonyms::is_address;
 use crate::moderation::has_occupant_id;
 use crate::nick;
 use crate::occupant::PresenceDetails;
@@ -102,6 +103,13 @@ impl Room {
         let mut moves = Vec::new();
         for (key, occupant) in self.occupants.iter() {
             let account = occupant.account.as_str();
+            // The room is just becoming anonymous. `rename_revealing_occupants` moves her without naming both nicknames.
+            if is_address(occupant.nick(), account)
+                && occupant.id != self.occupant_id(&occupant.account)
+            {
+                continue;
+            }
+
             let entry = self.affiliations.get(account);
             if let Some(reserved) = entry.and_then(Entry::reserved_nick)
                 && let Some(new_key) = nick::key(reserved)

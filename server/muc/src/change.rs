@@ -126,9 +126,7 @@ impl Room {
                 if let Change::Set(Some(settings), _) = change {
                     *settings = config.stored(self.subject.as_ref());
                 }
-                if self.exposes_authors(&self.config, config) {
-                    self.end_reserved_pseudonyms(&mut ranks.affiliations);
-                }
+                self.end_revealing_reservations(config, &mut ranks.affiliations);
                 (&**config, ranks)
             }
             _ => return,
@@ -187,19 +185,18 @@ impl Room {
         let mut of_ranks = Effects::default();
         let code = if before.members_only { 321 } else { 322 };
         self.apply_ranks(ranks, code, &mut of_ranks);
-        let is_exposing = self.exposes_authors(&before, &self.config);
-        if is_exposing {
+        if self.exposes_authors(&before, &self.config) {
             hide_jids_beside_nicks(&mut of_ranks);
         }
         out.0.append(&mut of_ranks.0);
 
-        let renamed = is_exposing.then(|| self.rename_pseudonymous_occupants(out));
+        let renamed = self.rename_revealing_occupants(&before, out);
         // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
         let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
         if has_new_ids {
             self.renew_occupant_ids();
         }
-        for key in renamed.into_iter().flatten() {
+        for key in renamed {
             if let Some(occupant) = self.occupants.get(&key) {
                 self.announce_presence(&key, occupant.role, None, out);
             }

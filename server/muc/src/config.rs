@@ -191,7 +191,7 @@ const ADMINS: &str = entrants::ADMINS_FIELD;
 const OWNERS: &str = entrants::OWNERS_FIELD;
 const PRIVATE: &str = "muc#roomconfig_allowpm";
 const BROADCAST: &str = "muc#roomconfig_presencebroadcast";
-const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";
+pub const MEMBER_LIST: &str = "muc#roomconfig_getmemberlist";
 /// Alternative names of the field that enables the archive. The form shows the first. All are accepted, and one whose value
 /// differs from the current setting wins.
 const ARCHIVE: [&str; 3] = [

@@ -3,6 +3,8 @@
 //! A *pseudonym* is a nickname that is neither the account's address nor its user name. At the change, occupants and subscribers
 //! get their address as their nickname, and reservations end. Apps remember a nickname, so later requests for one are compared
 //! with the sender's messages from the anonymous time.
+//!
+//! When the room hides real JIDs again, a nickname that is an address is replaced in the same way, by a random one.
 
 use std::collections::HashSet;
 
@@ -19,6 +21,7 @@ use crate::config::RoomConfig;
 use crate::importing::UNTIL_IMPORTED;
 use crate::muted_nicks::MutedNicks;
 use crate::nick;
+use crate::opening::neutral_nick;
 use crate::own_names::involves_nick;
 use crate::room::{Effect, Effects, Incoming, Room};
 use crate::task::{RoomState, Task};
@@ -69,6 +72,11 @@ fn address_nick(account: &BareJid, is_free: impl Fn(&str) -> bool) -> String {
     free.expect("a room has fewer nicknames than there are numbers")
 }
 
+/// Whether a nickname is the account's address, with or without the number that [`address_nick`] can add.
+pub(crate) fn is_address(nick: &str, account: &str) -> bool {
+    nick.split(' ').next() == Some(account)
+}
+
 /// Edits the announcements about those whom the change of configuration removes or promotes, who still have their pseudonyms.
 pub(crate) fn hide_jids_beside_nicks(out: &mut Effects) {
     out.0.retain_mut(|effect| match effect {
@@ -85,6 +93,11 @@ impl RoomConfig {
     /// Whether this configuration starts to show the real JIDs that an unlocked room hid under `before`.
     pub(crate) fn reveals_jids(&self, before: &RoomConfig) -> bool {
         before.is_open && self.shows_jids && !before.shows_jids
+    }
+
+    /// The opposite change.
+    pub(crate) fn conceals_jids(&self, before: &RoomConfig) -> bool {
+        before.is_open && !self.shows_jids && before.shows_jids
     }
 }
 
@@ -126,6 +139,15 @@ impl Affiliations {
         rows.retain(|row| !jids.contains(row.jid.as_str()));
         rows.extend(ended);
     }
+
+    /// Extends the rows of a change, so that a random nickname replaces each reserved one that is its holder's address.
+    pub(crate) fn end_address_nicks(&self, rows: &mut Vec<RoomAffiliation>) {
+        self.reserve_neutral_nicks_if(rows, |jid, entry| {
+            entry
+                .reserved_nick()
+                .is_some_and(|nick| is_address(nick, jid))
+        });
+    }
 }
 
 impl Room {
@@ -134,39 +156,82 @@ impl Room {
         after.reveals_jids(before) && self.live_position().position > 0
     }
 
-    /// Whether a stored occupant may have had this pseudonym before a change that was made while the server was stopped.
+    /// Whether a stored occupant may have had this nickname before a change that was made while the server was stopped, and
+    /// would be identified by it now.
     pub(crate) fn may_be_exposed(&self, nick: &str, account: &BareJid) -> bool {
-        self.config.shows_jids
-            && self.config.anonymity_changes > 0
+        if !self.config.shows_jids {
+            return self.config.anonymity_changes > 0 && is_address(nick, account.as_str());
+        }
+        self.config.anonymity_changes > 0
             && self.config.anonymous_up_to >= UNTIL_IMPORTED
             && self.live_position().position > 0
             && is_pseudonym(nick, account)
     }
 
-    pub(crate) fn end_reserved_pseudonyms(&self, rows: &mut Vec<RoomAffiliation>) {
-        self.affiliations.end_pseudonyms(rows, |account, key| {
-            self.is_nick_free(account.as_str(), key)
-        });
+    /// Adds the end of the reserved nicknames that would identify somebody under `after` to the rows of that change.
+    pub(crate) fn end_revealing_reservations(
+        &self,
+        after: &RoomConfig,
+        rows: &mut Vec<RoomAffiliation>,
+    ) {
+        if self.exposes_authors(&self.config, after) {
+            self.affiliations.end_pseudonyms(rows, |account, key| {
+                self.is_nick_free(account.as_str(), key)
+            });
+        } else if after.conceals_jids(&self.config) {
+            self.affiliations.end_address_nicks(rows);
+        }
     }
 
     fn address_nick(&self, account: &BareJid) -> String {
         address_nick(account, |key| self.is_nick_free(account.as_str(), key))
     }
 
-    /// Gives the occupants with pseudonyms their addresses as nicknames. The others only see them leave. Returns the keys of the
-    /// new nicknames, in an order that says nothing about the old ones, to be announced once the occupant ids have changed.
-    pub(crate) fn rename_pseudonymous_occupants(&mut self, out: &mut Effects) -> Vec<String> {
+    /// The account's reserved nickname if that is free, or else a random one.
+    fn anonymous_nick(&self, account: &BareJid) -> String {
+        let is_free = |key: &str| self.is_nick_free(account.as_str(), key);
+        let entry = self.affiliations.get(account.as_str());
+        match entry.and_then(Entry::reserved_nick) {
+            Some(reserved) if nick::key(reserved).is_some_and(|key| is_free(&key)) => {
+                reserved.to_owned()
+            }
+            _ => neutral_nick(is_free),
+        }
+    }
+
+    /// After the change from `old`, replaces the occupants' pseudonyms by their addresses, or their addresses by anonymous
+    /// nicknames. The others only see them leave. Returns the keys of the new nicknames, in an order that says nothing about the
+    /// old ones, to be announced once the occupant ids have changed.
+    pub(crate) fn rename_revealing_occupants(
+        &mut self,
+        old: &RoomConfig,
+        out: &mut Effects,
+    ) -> Vec<String> {
+        let is_concealing = self.config.conceals_jids(old);
+        if !is_concealing && !self.exposes_authors(old, &self.config) {
+            return Vec::new();
+        }
+
         self.muted_nicks = MutedNicks::default();
         let mut renamed = Vec::new();
         for (key, occupant) in self.occupants.iter() {
-            if is_pseudonym(occupant.nick(), &occupant.account) {
+            let is_revealing = if is_concealing {
+                is_address(occupant.nick(), occupant.account.as_str())
+            } else {
+                is_pseudonym(occupant.nick(), &occupant.account)
+            };
+            if is_revealing {
                 renamed.push((occupant.account.clone(), key.clone()));
             }
         }
 
         let mut new_keys = Vec::new();
         for (account, key) in renamed {
-            let nick = self.address_nick(&account);
+            let nick = if is_concealing {
+                self.anonymous_nick(&account)
+            } else {
+                self.address_nick(&account)
+            };
             let mut effects = Effects::default();
             let Some(before) = self.occupants.get(&key).cloned() else {
                 continue;

@@ -1,7 +1,8 @@
 //! Hides the members of a private group that is opened, because they have not chosen to show themselves to strangers.
 //!
 //! The change that opens the room also hides addresses and presence, and holds each member to a random nickname. That happens
-//! for every group that the client library has created, whoever opens it, and for any other room whose owner asks for it.
+//! for every group that the client library has created and every room of a shared group, whoever opens it, and for any other room
+//! whose owner asks for it. Every room that is opened keeps its lists of members from strangers.
 
 use std::collections::HashSet;
 
@@ -11,7 +12,7 @@ use eider_xmpp::payload::data_forms::{Field, FieldKind, Form};
 use eider_xmpp::payload::muc::Affiliation;
 
 use crate::affiliation::{Affiliations, Entry};
-use crate::config::RoomConfig;
+use crate::config::{MEMBER_LIST, RoomConfig};
 use crate::nick;
 
 /// Not a setting: it applies only to the form that opens the room.
@@ -35,11 +36,11 @@ fn add_hiding_fields(form: &mut Form) {
 }
 
 /// A free nickname of the form by which the client library recognises that its user has not chosen one.
-fn neutral_nick(taken: &Affiliations) -> String {
+pub(crate) fn neutral_nick(is_free: impl Fn(&str) -> bool) -> String {
     loop {
         let number = u32::from_be_bytes(random::bytes()) >> 8;
         let nick = format!("anon-{number:06x}");
-        if nick::key(&nick).is_none_or(|key| taken.holder(&key).is_none()) {
+        if nick::key(&nick).is_none_or(|key| is_free(&key)) {
             return nick;
         }
     }
@@ -54,14 +55,25 @@ impl RoomConfig {
         self.announces_members && is_generated
     }
 
+    /// Whether Eider, and not a person, has chosen that the room shows addresses. The room of a shared group is its own owner.
+    fn is_private_group(&self, room: &str, known: &Affiliations) -> bool {
+        self.is_library_group(room) || known.owners.contains(room)
+    }
+
     fn is_opened_by(&self, form: &Form) -> bool {
         self.is_open && self.members_only && form.boolean(MEMBERS_ONLY) == Some(false)
     }
 
     /// Completes an owner's form, and returns whether it hides the members. Apps send back the fields that the owner has not
     /// touched, so their values are no choice.
-    pub(crate) fn hide_members_for_owner(&self, room: &str, form: &mut Form) -> bool {
-        let is_wanted = self.is_library_group(room) || form.boolean(HIDE_MEMBERS) == Some(true);
+    pub(crate) fn hide_members_for_owner(
+        &self,
+        room: &str,
+        known: &Affiliations,
+        form: &mut Form,
+    ) -> bool {
+        let is_wanted =
+            self.is_private_group(room, known) || form.boolean(HIDE_MEMBERS) == Some(true);
         if !is_wanted || !self.is_opened_by(form) {
             return false;
         }
@@ -74,32 +86,69 @@ impl RoomConfig {
     }
 
     /// The same for an operator's form, which has only the fields that she has chosen.
-    pub(crate) fn hide_members_for_operator(&self, room: &str, form: &mut Form) -> bool {
+    pub(crate) fn hide_members_for_operator(
+        &self,
+        room: &str,
+        known: &Affiliations,
+        form: &mut Form,
+    ) -> bool {
         let shows_jids = form.value(WHOIS) == Some("anyone");
-        if shows_jids || !self.is_library_group(room) || !self.is_opened_by(form) {
+        if shows_jids || !self.is_private_group(room, known) || !self.is_opened_by(form) {
             return false;
         }
 
         add_hiding_fields(form);
         true
     }
+
+    /// Keeps the lists of members from the strangers whom this configuration admits, unless it also changes who may read them.
+    /// Members can read the lists regardless.
+    pub(crate) fn narrow_member_list(&mut self, before: &RoomConfig) {
+        if before.is_open && self.admits_more_than(before) && self.member_list == before.member_list
+        {
+            self.member_list = self.member_list.at_most_moderators();
+        }
+    }
+
+    /// The same after an operator's form, in which any value is a choice. A room without rows is only being created.
+    pub(crate) fn narrow_member_list_for_operator(
+        &mut self,
+        before: &RoomConfig,
+        known: &Affiliations,
+        form: &Form,
+    ) {
+        if form.field(MEMBER_LIST).is_none() && *known != Affiliations::default() {
+            self.narrow_member_list(before);
+        }
+    }
 }
 
 impl Affiliations {
     /// Extends the rows of a change, so that each account that is then at least a member reserves a random nickname.
     pub(crate) fn reserve_neutral_nicks(&self, room: &str, rows: &mut Vec<RoomAffiliation>) {
+        // The room of a shared group is its own owner.
+        self.reserve_neutral_nicks_if(rows, |jid, entry| {
+            entry.affiliation >= Affiliation::Member && jid != room
+        });
+    }
+
+    /// The same for the accounts that `is_chosen` accepts, among those with a membership or a reserved nickname.
+    pub(crate) fn reserve_neutral_nicks_if(
+        &self,
+        rows: &mut Vec<RoomAffiliation>,
+        is_chosen: impl Fn(&str, &Entry) -> bool,
+    ) {
         let mut changed = self.clone();
         rows.iter().for_each(|row| changed.set(row));
-        // The room of a shared group is its own owner.
-        let members = changed
+        let chosen = changed
             .notified()
-            .filter(|(jid, entry)| entry.affiliation >= Affiliation::Member && *jid != room);
+            .filter(|&(jid, entry)| is_chosen(jid, entry));
 
         let mut new_rows = Vec::new();
         let mut taken = changed.clone();
-        for (jid, entry) in members {
+        for (jid, entry) in chosen {
             let entry = Entry {
-                nick: Some(neutral_nick(&taken)),
+                nick: Some(neutral_nick(|key| taken.holder(key).is_none())),
                 ..entry.clone()
             };
             let row = entry.stored(jid);

@@ -78,8 +78,9 @@ fn apply_change(
 ) -> Result<(RoomConfig, Vec<RoomAffiliation>), StanzaError> {
     let before = config;
     let mut form = form_of(before, change)?;
-    let hides_members = before.hide_members_for_operator(room, &mut form);
-    let mut config = before.submit_by_operator(form)?.config;
+    let hides_members = before.hide_members_for_operator(room, known, &mut form);
+    let mut config = before.submit_by_operator(form.clone())?.config;
+    config.narrow_member_list_for_operator(before, known, &form);
     // Archiving cannot be turned on if the host forbids archives. If it is already on, it may stay on.
     config.archived &= before.archived || archives;
     if let Some(data) = &change.data {
@@ -152,6 +153,8 @@ pub fn change_stored(
     let (config, mut affiliations) = result.map_err(text)?;
     if config.reveals_jids(&before) {
         known.end_pseudonyms(&mut affiliations, |_, _| true);
+    } else if config.conceals_jids(&before) {
+        known.end_address_nicks(&mut affiliations);
     }
     let subject = Stanza::parse_stored(settings.subject.clone()).ok();
     Ok((config.stored(subject.as_ref()), affiliations))
@@ -209,7 +212,76 @@ impl Room {
 
 #[cfg(test)]
 mod tests {
+    use eider_xmpp::payload::muc::Role;
+
     use super::*;
+
+    const ROOM: &str = "team@conference.x";
+
+    /// Changes a members-only room that shows addresses. Its owner's nickname is her address with a number.
+    fn changed(owner: &str, fields: &[(&str, &str)]) -> (RoomConfig, Vec<RoomAffiliation>) {
+        let config = RoomConfig {
+            is_open: true,
+            members_only: true,
+            shows_jids: true,
+            ..RoomConfig::default()
+        };
+        let entry = Entry {
+            affiliation: Affiliation::Owner,
+            nick: Some(format!("{owner} (2)")),
+            ..Entry::default()
+        };
+        let fields = fields
+            .iter()
+            .map(|&(name, value)| (name.to_owned(), value.to_owned()));
+        let change = RoomChange {
+            fields: fields.collect(),
+            ..RoomChange::default()
+        };
+
+        let result = change_stored(
+            ROOM,
+            &config.stored(None),
+            &[entry.stored(owner)],
+            &change,
+            true,
+        );
+        let (settings, rows) = result.expect("a valid change");
+        (
+            serde_json::from_slice(&settings.config).expect("a configuration"),
+            rows,
+        )
+    }
+
+    #[test]
+    fn opening_a_room_keeps_its_member_list_from_strangers_unless_the_change_names_it() {
+        let (config, _) = changed("anna@x", &[("membersonly", "0")]);
+        assert!(config.shows_jids);
+        assert!(config.member_list.has(Role::Moderator));
+        assert!(!config.member_list.has(Role::Participant));
+        assert!(!config.member_list.has(Role::Visitor));
+
+        let mut fields = vec![("membersonly", "0")];
+        fields.extend(["moderator", "participant", "visitor"].map(|role| ("getmemberlist", role)));
+        let (config, _) = changed("anna@x", &fields);
+        assert!(config.member_list.has(Role::Visitor));
+    }
+
+    #[test]
+    fn opening_the_room_of_a_shared_group_hides_its_members() {
+        let (config, _) = changed(ROOM, &[("membersonly", "0")]);
+        assert!(config.hides_members());
+    }
+
+    #[test]
+    fn a_stored_room_that_becomes_anonymous_reserves_no_address() {
+        let (_, rows) = changed("anna@x", &[("whois", "moderators")]);
+        let nick = rows.first().and_then(|row| row.nick.as_deref());
+        assert!(
+            nick.is_some_and(|nick| nick.starts_with("anon-")),
+            "{nick:?}"
+        );
+    }
 
     #[test]
     fn the_error_for_an_unknown_setting_lists_only_settings() {

@@ -100,8 +100,11 @@ impl Room {
         out: &mut Effects,
     ) -> Result<(), StanzaError> {
         let room = self.jid.as_str();
-        let hides_members = self.config.hide_members_for_owner(room, &mut form);
+        let hides_members = self
+            .config
+            .hide_members_for_owner(room, &self.affiliations, &mut form);
         let mut submitted = self.config.submit(&form)?;
+        submitted.config.narrow_member_list(&self.config);
         // The archive cannot be enabled if the host forbids archives.
         submitted.config.archived &= self.config.archived || self.limits.archives;
         let mut affiliations = Vec::new();

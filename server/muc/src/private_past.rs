@@ -68,7 +68,7 @@ impl RoomConfig {
     }
 
     /// Whether people may enter who could not under `before`.
-    fn admits_more_than(&self, before: &RoomConfig) -> bool {
+    pub(crate) fn admits_more_than(&self, before: &RoomConfig) -> bool {
         (before.members_only && !self.members_only)
             || (before.password.is_some() && self.password.is_none())
     }

@@ -614,7 +614,7 @@ await step(
     await dora.logOut();
     await dora.page.close();
 
-    await succeed("room", "set", ROOM, "membersonly=0");
+    await succeed("room", "set", ROOM, "membersonly=0", "whois=anyone");
     await anna.sees("[role=status]", "this group is now public");
     await succeed("room", "set", ROOM, "membersonly=1");
     await anna.open("Bert");

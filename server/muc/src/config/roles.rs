@@ -31,6 +31,14 @@ impl Roles {
         }
     }
 
+    pub(crate) fn at_most_moderators(self) -> Roles {
+        Roles {
+            participant: false,
+            visitor: false,
+            ..self
+        }
+    }
+
     pub(super) fn names(self) -> impl Iterator<Item = &'static str> {
         let all = [Role::Moderator, Role::Participant, Role::Visitor];
         all.into_iter()

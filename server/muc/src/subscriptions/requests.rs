@@ -16,8 +16,8 @@ use eider_xmpp::element::Element;
 use eider_xmpp::error::{ErrorType, StanzaCondition, StanzaError};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::muc::Affiliation;
 use eider_xmpp::payload::muc::sub::{self, Nodes};
+use eider_xmpp::payload::muc::{Affiliation, Role};
 use eider_xmpp::stanza::{Kind, Stanza, iq_result};
 
 use super::nick_conflict;
@@ -135,7 +135,15 @@ impl Room {
     /// The list of subscribers. It has their JIDs only if the requester may see the real senders of all messages.
     fn subscribers(&self, input: &Incoming) -> Element {
         let shows_jids = self.visible_senders(input) == Senders::All;
-        let shows_others = !self.is_from_hidden_member(input);
+        // The list names absent members, as the member list does. A requester who has not joined counts as a visitor.
+        let requester = self.rank_of(input);
+        let is_barred = self.config.shows_jids
+            && requester.affiliation < Affiliation::Member
+            && !self
+                .config
+                .member_list
+                .has(requester.role.max(Role::Visitor));
+        let shows_others = !is_barred && !self.is_from_hidden_member(input);
         let mut rows: Vec<_> = self
             .affiliations
             .subscribers

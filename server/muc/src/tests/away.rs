@@ -150,3 +150,15 @@ fn including_everybody_replaces_no_affiliation() {
         assert_eq!(bench.room.affiliations.own(account), own, "{account}");
     }
 }
+
+#[test]
+fn a_room_that_has_become_anonymous_readmits_nobody_under_her_address() {
+    let config = RoomConfig {
+        anonymity_changes: 2,
+        ..RoomConfig::default()
+    };
+    let room = Bench::new(config, &[]).room;
+    let anna = BareJid::parse("anna@x").expect("a JID");
+    assert!(room.may_be_exposed("anna@x", &anna));
+    assert!(!room.may_be_exposed("Fox", &anna));
+}
