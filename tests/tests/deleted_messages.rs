@@ -294,10 +294,13 @@ async fn until_retractions_are_done(server: &Server, keys: &str) -> Result<()> {
 async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<()> {
     // The server ignores an unknown namespace, which is corrected below.
     let retract = "<retract xmlns='urn:xmpp:message-retract:X' id='a'/>";
-    for (config, is_served, kept) in [
-        ("", true, 0),
-        ("archive.admin_access = true", true, 4),
-        ("", false, 0),
+    let first_upgrade = "DELETE FROM meta WHERE key = 'old_retractions'";
+    // This progress is past all accounts, and keeps the test waiting until the pass has ended.
+    let second_upgrade = "REPLACE INTO meta VALUES ('old_release_ran', x'31'), ('old_retractions', CAST('99 0' AS BLOB))";
+    for (config, upgrade, is_served, kept) in [
+        ("", second_upgrade, true, 0),
+        ("archive.admin_access = true", first_upgrade, true, 4),
+        ("", first_upgrade, false, 0),
     ] {
         let server = start(config).await?;
         let edit = "<body>mistake again</body><replace xmlns='urn:xmpp:message-correct:0' id='a'/>";
@@ -318,10 +321,9 @@ async fn maintenance_applies_the_retractions_of_an_earlier_release() -> Result<(
         .await?;
 
         server.kill();
-        database(&server)?.execute_batch(
-            "UPDATE message SET bytes = CAST(replace(CAST(bytes AS TEXT), 'retract:X', 'retract:1') AS BLOB);
-             DELETE FROM meta WHERE key = 'old_retractions'",
-        )?;
+        database(&server)?.execute_batch(&format!(
+            "UPDATE message SET bytes = CAST(replace(CAST(bytes AS TEXT), 'retract:X', 'retract:1') AS BLOB); {upgrade}"
+        ))?;
         assert_eq!(copies(&server, "mistake")?, 4);
         if !is_served {
             server.change_config("hosts = [{ name = 'other.localhost' }]")?;

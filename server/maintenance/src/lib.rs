@@ -20,6 +20,7 @@ mod old_retractions;
 pub mod ownership;
 pub mod pace;
 pub mod retention;
+mod rollback;
 pub mod waiting;
 
 use std::collections::BTreeMap;
@@ -113,6 +114,7 @@ pub fn run(
 ) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let mut upgraded_at = clock::timestamp();
+        let mut was_upgraded = false;
         let _ = timeout(PACE_TIMEOUT, pace.changed()).await;
         let mut next_full_run = Instant::now();
         let mut next_words_run = Instant::now();
@@ -122,10 +124,16 @@ pub fn run(
             let current = config.borrow().clone();
             let allowed = pace.borrow().clone();
             let peers = &changes.sessions.peers;
-            if !peers.all_support(FeatureLevel::V0_7) {
+            let is_upgraded = peers.all_support(FeatureLevel::V0_7);
+            was_upgraded |= is_upgraded;
+            if !is_upgraded {
                 upgraded_at = clock::timestamp();
             }
             let work = async {
+                if was_upgraded && !is_upgraded {
+                    let recorded = rollback::record(&*storage).await.map(|()| 0);
+                    rows_or_warn("recording a member's rollback", recorded);
+                }
                 // Skip this round if another member is maintaining the database.
                 let _turn = match storage.try_maintenance_lock().await {
                     Ok(Some(turn)) => turn,
@@ -240,9 +248,15 @@ async fn correct_old_data(
     if withdrawn.is_ok() && peers.all_support(FeatureLevel::V0_7) {
         let corrected = async {
             // The progress of the retractions also records that the links and bookmarks are done.
-            if !old_retractions::has_begun(storage).await? {
+            let is_first = !old_retractions::has_begun(storage).await?;
+            // A second pass would also close the links that were created since the first.
+            if is_first {
                 old_links::close(storage, upgraded_at).await?;
+            }
+            if is_first || rollback::is_recorded(storage).await? {
                 old_bookmarks::make_private(storage).await?;
+                old_retractions::restart(storage).await?;
+                rollback::forget(storage).await?;
             }
             old_retractions::apply(storage, config).await
         };

@@ -1,6 +1,6 @@
 //! Applies the retractions (XEP-0424) that releases before 0.7.0 have stored without removing the text of their messages.
 //!
-//! No index finds them, so each account's archive is read once, oldest row first. Repeating a step does no harm.
+//! No index finds them, so each upgrade reads every account's archive, oldest row first. Repeating a step does no harm.
 
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ use super::{PAUSE, ROWS_PER_STEP};
 const PROGRESS_KEY: &str = "old_retractions";
 /// Precedes the name of a host that was not served during the pass. The value is the progress from which its own pass continues.
 const POSTPONED_PREFIX: &str = "old_retractions/";
+/// Sorts after all keys with that prefix.
+const POSTPONED_END: &str = "old_retractions0";
 const DONE: &[u8] = b"done";
 /// No step starts later in a round, so that other maintenance is not held up.
 const ROUND_TIME: Duration = Duration::from_secs(20);
@@ -27,6 +29,8 @@ const RETRACTIONS_PER_STEP: u32 = 10;
 
 /// The rows up to a position of an account have been handled, and so have all accounts with a lower id.
 type Progress = (AccountId, Position);
+
+const START: Progress = (AccountId(0), Position(0));
 
 fn parse(stored: &[u8]) -> Option<Progress> {
     let (account, position) = std::str::from_utf8(stored).ok()?.split_once(' ')?;
@@ -49,9 +53,18 @@ pub(super) async fn is_done(storage: &dyn Storage) -> Result<bool, Error> {
     Ok(storage.meta_get(PROGRESS_KEY).await?.as_deref() == Some(DONE))
 }
 
-/// Whether the work is done, or a round has stored its progress.
+/// Whether the work is done or under way.
 pub(super) async fn has_begun(storage: &dyn Storage) -> Result<bool, Error> {
     Ok(storage.meta_get(PROGRESS_KEY).await?.is_some())
+}
+
+/// Sets the work back to its start, also for the postponed hosts.
+pub(super) async fn restart(storage: &dyn Storage) -> Result<(), Error> {
+    let postponed = storage.meta_between(POSTPONED_PREFIX, POSTPONED_END, u32::MAX);
+    for (key, _) in postponed.await? {
+        storage.meta_set(&key, &encode(START)).await?;
+    }
+    storage.meta_set(PROGRESS_KEY, &encode(START)).await
 }
 
 /// Continues the work for one round, unless it is done. All members must have been upgraded.
@@ -79,7 +92,7 @@ async fn advance(
     deadline: Instant,
 ) -> Result<(), Error> {
     let key = only_host.map_or_else(|| PROGRESS_KEY.to_owned(), postponed_key);
-    let mut progress = parse(stored).unwrap_or((AccountId(0), Position(0)));
+    let mut progress = parse(stored).unwrap_or(START);
     let mut outcome = Ok(());
     while outcome.is_ok() && Instant::now() < deadline {
         let Some((owner, host)) = storage.account_from_id(progress.0).await? else {

@@ -21,9 +21,11 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use super::{CLOCK_STEADY_TIME, ClockMonitor, waiting};
+use super::{CLOCK_STEADY_TIME, ClockMonitor, rollback, waiting};
 
 const KEY: &str = "deletion_pace";
+/// Stored among the limits. Version 0.6.0 removes an unknown limit at its start, so a record without it shows that 0.6.0 has run.
+const RELEASE_MARK: &str = "stored by 0.7.0";
 /// The name of the clock's wait, beside those of the rules.
 const CLOCK: &str = "the system clock";
 /// How far a cut-off may advance at once.
@@ -62,6 +64,18 @@ fn is_large(rule: &str, from: Option<u32>, to: u32) -> bool {
     from.is_none_or(|from| from.saturating_sub(to) > allowed)
 }
 
+fn is_from_old_release(stored: &[u8]) -> bool {
+    !String::from_utf8_lossy(stored).contains(RELEASE_MARK)
+}
+
+/// Must run before `stored` is replaced, because the new record has the mark.
+async fn record_old_release(storage: &dyn Storage, stored: Option<&[u8]>) -> Result<(), Error> {
+    if stored.is_some_and(is_from_old_release) {
+        rollback::record(storage).await?;
+    }
+    Ok(())
+}
+
 impl Record {
     /// The record in which nothing waits.
     fn of(config: &Config, time: Timestamp) -> Record {
@@ -73,10 +87,18 @@ impl Record {
     }
 
     fn decode(stored: Option<&[u8]>, config: &Config, time: Timestamp) -> Record {
-        match stored {
-            Some(bytes) => serde_json::from_slice(bytes).unwrap_or_default(),
-            None => Record::of(config, time),
-        }
+        let Some(bytes) = stored else {
+            return Record::of(config, time);
+        };
+        let mut record: Record = serde_json::from_slice(bytes).unwrap_or_default();
+        record.limits.remove(RELEASE_MARK);
+        record
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut marked = self.clone();
+        marked.limits.insert(RELEASE_MARK.to_owned(), 0);
+        serde_json::to_vec(&marked).expect("the record has a JSON form")
     }
 
     /// The record at `time`, after the server has run for `elapsed`.
@@ -157,7 +179,8 @@ impl Record {
 
     /// Returns false if the database no longer has `stored`.
     async fn replace(&self, storage: &dyn Storage, stored: Option<&[u8]>) -> Result<bool, Error> {
-        let new = serde_json::to_vec(self).expect("the record has a JSON form");
+        record_old_release(storage, stored).await?;
+        let new = self.encode();
         match stored {
             Some(old) => storage.meta_swap(KEY, old, &new).await,
             None => Ok(storage.meta_init(KEY, &new).await? == new),
@@ -172,8 +195,9 @@ pub async fn confirm(storage: &dyn Storage, config: &Config) -> Result<(), Error
         confirmed_at: Some(time),
         ..Record::of(config, time)
     };
-    let bytes = serde_json::to_vec(&record).expect("the record has a JSON form");
-    storage.meta_set(KEY, &bytes).await
+    let stored = storage.meta_get(KEY).await?;
+    record_old_release(storage, stored.as_deref()).await?;
+    storage.meta_set(KEY, &record.encode()).await
 }
 
 /// Makes the retention and the quota wait if they could delete a message of this time, which is about to be imported.
@@ -237,8 +261,8 @@ impl Pacer {
         let old = Record::decode(stored.as_deref(), config, time);
         let new = old.advanced(config, time, elapsed);
         let (old_waiting, new_waiting) = (old.large_deletions(), new.large_deletions());
-        let has_changed =
-            stored.is_none() || old.limits != new.limits || old_waiting != new_waiting;
+        let is_unmarked = stored.as_deref().is_none_or(is_from_old_release);
+        let has_changed = is_unmarked || old.limits != new.limits || old_waiting != new_waiting;
         if has_changed || elapsed >= SAVE_INTERVAL {
             match new.replace(storage, stored.as_deref()).await {
                 Ok(true) => self.saved_at = instant,
@@ -395,6 +419,14 @@ mod tests {
         second.saved_at -= HOUR;
         let (record, pace) = second.advance(&config).await.unwrap().unwrap();
         assert_eq!((record.hours_left(), pace.limit(AUDIT_DAYS)), (0, Some(7)));
+        assert_eq!(pace.limit(RELEASE_MARK), None);
+        assert!(!rollback::is_recorded(&*storage).await.unwrap());
+
+        // A command that runs before the server must not hide a rollback.
+        let unmarked = serde_json::to_vec(&record).unwrap();
+        storage.meta_set(KEY, &unmarked).await.unwrap();
+        confirm(&*storage, &config).await.unwrap();
+        assert!(rollback::is_recorded(&*storage).await.unwrap());
         storage.close().await;
         std::fs::remove_dir_all(&config.data_directory).unwrap();
     }

@@ -148,6 +148,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("name_taken/"),
     MetaKey::of_server("occupant_id_key"),
     MetaKey::of_server("old_listings"),
+    MetaKey::of_server("old_release_ran"),
     MetaKey::of_server("old_retractions"),
     MetaKey::of_server("old_sources"),
     MetaKey::of_server("own_backups"),

@@ -11,6 +11,9 @@ use super::{eider, expect, until};
 use crate::pages::{get, link};
 
 const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
+/// What 0.6.0 does at its start to a database that this version has used.
+const ROLL_BACK: &str = r#"UPDATE meta SET value = CAST(json_remove(CAST(value AS TEXT), '$.limits."stored by 0.7.0"') AS BLOB)
+    WHERE key = 'deletion_pace'"#;
 
 async fn start(config: &str) -> Result<Server> {
     let server = Server::start(Kind::Eider, config)?;
@@ -63,11 +66,8 @@ async fn contacts_lose_access_to_bookmarks_and_read_positions() -> Result<()> {
     anna.barrier().await?;
     drop((anna, bert));
 
-    upgrade(
-        &server,
-        "UPDATE pubsub_node SET config = CAST(replace(CAST(config AS TEXT), 'whitelist', 'presence') AS BLOB);
-         DELETE FROM meta WHERE key = 'old_retractions'",
-    )?;
+    let share = "UPDATE pubsub_node SET config = CAST(replace(CAST(config AS TEXT), 'whitelist', 'presence') AS BLOB)";
+    upgrade(&server, &format!("{share}; {ROLL_BACK}"))?;
     let mut anna = log_in(&server, "anna").await?;
     let mut bert = log_in(&server, "bert").await?;
     let items = |node: &str| format!("<items node='{node}'/>");
