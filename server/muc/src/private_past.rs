@@ -9,6 +9,8 @@ use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
 use crate::importing::{config_of, stored};
 
 /// The parts of a room's past that were written for fewer readers than its settings admit now.
+///
+/// The database's trigger `room_keeps_past` restores it if an update omits it while one of the first two fields was set.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PrivatePast {

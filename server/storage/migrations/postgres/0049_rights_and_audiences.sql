@@ -168,6 +168,22 @@ CREATE TRIGGER revocation_of_owner AFTER UPDATE OF affiliation ON room_affiliati
 CREATE TRIGGER revocation_of_former_owner AFTER DELETE ON room_affiliation FOR EACH ROW
     WHEN (old.affiliation = 'owner') EXECUTE FUNCTION record_revocation();
 
+-- Version 0.6.0 drops `past` when it stores a room. Later versions never remove these two boundaries, so they are carried over.
+-- Quotes within a JSON string are escaped, so no name can match. `jsonb` would refuse a string with a NUL.
+CREATE FUNCTION room_keeps_past() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    past text := substring(convert_from(old.config, 'UTF8') FROM '"past":[{][^}]*[}]');
+BEGIN
+    IF past ~ '"(private|unlogged)_up_to":[-0-9]' THEN
+        new.config := convert_to(left(convert_from(new.config, 'UTF8'), -1) || ',' || past || '}', 'UTF8');
+    END IF;
+    RETURN new;
+END $$;
+
+CREATE TRIGGER room_keeps_past BEFORE UPDATE OF config ON room FOR EACH ROW
+    WHEN (position('"past":{'::bytea IN old.config) > 0 AND position('"past":{'::bytea IN new.config) = 0)
+    EXECUTE FUNCTION room_keeps_past();
+
 -- Deleting an owner locks the room's revocation. The order keeps the removals of two co-owners from deadlocking.
 CREATE OR REPLACE FUNCTION room_affiliation_of_removed() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE

@@ -144,6 +144,19 @@ WHEN old.state = 0 AND (new.state <> 0 OR new.extra_uses < old.extra_uses) BEGIN
         WHERE changed IS NOT NULL ON CONFLICT (subject) DO UPDATE SET at = max(excluded.at, at + 1);
 END;
 
+-- Version 0.6.0 drops `past` when it stores a room. Later versions never remove these two boundaries, so they are carried over.
+-- Quotes within a JSON string are escaped, so no name can match.
+CREATE TRIGGER room_keeps_past AFTER UPDATE OF config ON room
+WHEN instr(CAST(new.config AS TEXT), '"past":{') = 0
+    AND (CAST(old.config AS TEXT) GLOB '*"private_up_to":[-0-9]*'
+        OR CAST(old.config AS TEXT) GLOB '*"unlogged_up_to":[-0-9]*') BEGIN
+    UPDATE room SET config = (
+        SELECT CAST(substr(stored, 1, length(stored) - 1) || ',' || substr(rest, 1, instr(rest, '}')) || '}' AS BLOB) FROM (
+            SELECT CAST(new.config AS TEXT) AS stored,
+                substr(CAST(old.config AS TEXT), instr(CAST(old.config AS TEXT), '"past":{')) AS rest))
+        WHERE id = new.id;
+END;
+
 -- Temporary rooms come and go, so their subjects have a limit of their own.
 CREATE TRIGGER revocation_of_room AFTER UPDATE OF config ON room WHEN old.config <> new.config BEGIN
     INSERT INTO revocation (subject, at)

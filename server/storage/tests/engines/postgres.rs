@@ -22,7 +22,7 @@ pub const VERSION_5: &str = "DO $$ DECLARE newer text; BEGIN
         LOOP EXECUTE format('DROP TABLE IF EXISTS %I CASCADE', newer); END LOOP; END $$;
     DROP FUNCTION upload_of_removed, account_words, profile_words, profile_name_changed, count_key_gap, archive_widen_span,
         record_revocation, record_membership, record_withdrawn_upload, archive_of_removed, host_size_more, host_size_less,
-        record_policy, pubsub_count, pubsub_locked_count, pubsub_next_seq, pubsub_grow, pubsub_end_reservation,
+        record_policy, pubsub_count, pubsub_locked_count, pubsub_next_seq, pubsub_grow, pubsub_end_reservation, room_keeps_past,
         pubsub_subscription_more, pubsub_subscription_less, pubsub_of_removed, pubsub_forget, room_affiliation_of_removed CASCADE;
     DROP INDEX account_awaiting_approval, pubsub_subscription_jid, pubsub_affiliation_jid;
     ALTER TABLE account DROP COLUMN source, DROP COLUMN subject, DROP COLUMN new_since, DROP COLUMN contact_policy,

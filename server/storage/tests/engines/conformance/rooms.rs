@@ -121,6 +121,24 @@ pub async fn room_life(bench: &mut Bench) {
     assert_eq!(found.rows, []);
 
     a_lost_room_is_reserved_for_its_owner(s, other).await;
+    a_private_past_survives_a_change_by_0_6(s).await;
+}
+
+async fn a_private_past_survives_a_change_by_0_6(s: &Arc<dyn Storage>) {
+    const PLAIN: &str = r#"{"name":"ü"}"#;
+    const OPENED: &str = r#"{"name":"ü","past":{"private_up_to":7,"unlogged_up_to":null}}"#;
+    const LOGGED: &str = r#"{"name":"ü","past":{"private_up_to":null,"unlogged_up_to":9}}"#;
+    const TRIMMED: &str = r#"{"name":"ü","past":{"private_up_to":null,"archived_up_to":3}}"#;
+
+    let heath = create_room(s, "heath", "alice@example.org").await;
+    for (before, expected) in [(OPENED, OPENED), (LOGGED, LOGGED), (TRIMMED, PLAIN)] {
+        for config in [settings(before), settings(PLAIN)] {
+            let changed = s.room_change(heath, Some(&config), &[], &[]);
+            changed.await.unwrap();
+        }
+        let (room, ..) = load_room(s, "heath").await;
+        assert_eq!(room.settings, settings(expected));
+    }
 }
 
 async fn a_lost_room_is_reserved_for_its_owner(s: &Arc<dyn Storage>, coven: AccountId) {
