@@ -12,7 +12,7 @@ use crate::access::is_of_same_host;
 use crate::affiliation::Entry;
 use crate::change::{Change, Update};
 use crate::config::{RoomConfig, UNTIL_NEXT_MESSAGE};
-use crate::earlier_pseudonyms::is_address;
+use crate::imposed_nicks::AssignedNames;
 use crate::moderation::has_occupant_id;
 use crate::nick;
 use crate::occupant::PresenceDetails;
@@ -96,7 +96,7 @@ impl Room {
     }
 
     /// Moves occupants to their reserved nicknames, if an anonymous room enforces those. A sleeping app would keep its old one.
-    pub(crate) fn impose_reserved_nicks(&mut self, out: &mut Effects) {
+    pub(crate) fn impose_reserved_nicks(&mut self, names: &AssignedNames, out: &mut Effects) {
         if !self.config.reserved_nicks || self.config.shows_jids {
             return;
         }
@@ -104,7 +104,7 @@ impl Room {
         for (key, occupant) in self.occupants.iter() {
             let account = occupant.account.as_str();
             // The room is just becoming anonymous. `rename_revealing_occupants` moves her without naming both nicknames.
-            if is_address(occupant.nick(), account)
+            if names.is_imposed(occupant.nick(), account)
                 && occupant.id != self.occupant_id(&occupant.account)
             {
                 continue;

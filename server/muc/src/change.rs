@@ -25,6 +25,7 @@ use crate::affiliation::Entry;
 use crate::config::RoomConfig;
 use crate::earlier_pseudonyms::hide_jids_beside_nicks;
 use crate::hats::HatChange;
+use crate::imposed_nicks::AssignedNames;
 use crate::occupant::{Forms, Occupant, PresenceDetails};
 use crate::presence::NOT_AN_OCCUPANT;
 use crate::private_past::PrivatePast;
@@ -69,6 +70,8 @@ pub struct RankChanges {
     pub is_subscription: bool,
     /// Whether the last owner unregisters, so that an admin has to be added as her successor.
     pub needs_successor: bool,
+    /// Empty unless the same change makes the room anonymous.
+    pub assigned_names: AssignedNames,
 }
 
 /// A change to apply in memory once it has been stored.
@@ -126,7 +129,7 @@ impl Room {
                 if let Change::Set(Some(settings), _) = change {
                     *settings = config.stored(self.subject.as_ref());
                 }
-                self.end_revealing_reservations(config, &mut ranks.affiliations);
+                self.end_revealing_reservations(config, ranks);
                 (&**config, ranks)
             }
             _ => return,
@@ -184,13 +187,14 @@ impl Room {
         // room has just become members-only (322).
         let mut of_ranks = Effects::default();
         let code = if before.members_only { 321 } else { 322 };
+        let names = ranks.assigned_names.clone();
         self.apply_ranks(ranks, code, &mut of_ranks);
         if self.exposes_authors(&before, &self.config) {
             hide_jids_beside_nicks(&mut of_ranks);
         }
         out.0.append(&mut of_ranks.0);
 
-        let renamed = self.rename_revealing_occupants(&before, out);
+        let renamed = self.rename_revealing_occupants(&before, &names, out);
         // Occupant ids change whenever an unlocked room starts or stops showing real JIDs.
         let has_new_ids = before.anonymity_changes != self.config.anonymity_changes;
         if has_new_ids {
@@ -277,7 +281,7 @@ impl Room {
         for (jid, affiliation) in unannounced {
             self.announce_affiliation(jid, affiliation, out);
         }
-        self.impose_reserved_nicks(out);
+        self.impose_reserved_nicks(&ranks.assigned_names, out);
         out.0.extend(published.into_iter().chain(ranks.then));
         self.destroy_if_abandoned(out);
     }

@@ -4,21 +4,23 @@
 //! get their address as their nickname, and reservations end. Apps remember a nickname, so later requests for one are compared
 //! with the sender's messages from the anonymous time.
 //!
-//! When the room hides real JIDs again, a nickname that is an address is replaced in the same way, by a random one.
+//! When the room hides real JIDs again, an imposed nickname (`imposed_nicks.rs`) is replaced in the same way, by a random one.
 
 use std::collections::HashSet;
 
 use eider_base::errors::storage_error;
 use eider_core::messages::recent::RecentMessages;
-use eider_storage::{Error, Position, RoomAffiliation};
+use eider_storage::{Error, Position, RoomAffiliation, RoomOccupant};
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::payload::muc::sub::Node;
 use eider_xmpp::stanza::{Kind, Stanza};
 
 use crate::affiliation::{Affiliations, Entry};
+use crate::change::RankChanges;
 use crate::config::RoomConfig;
 use crate::importing::UNTIL_IMPORTED;
+use crate::imposed_nicks::AssignedNames;
 use crate::muted_nicks::MutedNicks;
 use crate::nick;
 use crate::opening::neutral_nick;
@@ -70,11 +72,6 @@ fn address_nick(account: &BareJid, is_free: impl Fn(&str) -> bool) -> String {
     let mut nicks = [name.to_owned()].into_iter().chain(numbered);
     let free = nicks.find(|nick| nick::key(nick).is_some_and(|key| is_free(&key)));
     free.expect("a room has fewer nicknames than there are numbers")
-}
-
-/// Whether a nickname is the account's address, with or without the number that [`address_nick`] can add.
-pub(crate) fn is_address(nick: &str, account: &str) -> bool {
-    nick.split(' ').next() == Some(account)
 }
 
 /// Edits the announcements about those whom the change of configuration removes or promotes, who still have their pseudonyms.
@@ -139,15 +136,6 @@ impl Affiliations {
         rows.retain(|row| !jids.contains(row.jid.as_str()));
         rows.extend(ended);
     }
-
-    /// Extends the rows of a change, so that a random nickname replaces each reserved one that is its holder's address.
-    pub(crate) fn end_address_nicks(&self, rows: &mut Vec<RoomAffiliation>) {
-        self.reserve_neutral_nicks_if(rows, |jid, entry| {
-            entry
-                .reserved_nick()
-                .is_some_and(|nick| is_address(nick, jid))
-        });
-    }
 }
 
 impl Room {
@@ -158,9 +146,16 @@ impl Room {
 
     /// Whether a stored occupant may have had this nickname before a change that was made while the server was stopped, and
     /// would be identified by it now.
-    pub(crate) fn may_be_exposed(&self, nick: &str, account: &BareJid) -> bool {
+    pub(crate) fn may_be_exposed(
+        &self,
+        stored: &RoomOccupant,
+        account: &BareJid,
+        names: &AssignedNames,
+    ) -> bool {
+        let nick = stored.nick.as_str();
         if !self.config.shows_jids {
-            return self.config.anonymity_changes > 0 && is_address(nick, account.as_str());
+            return names.is_imposed(nick, account.as_str())
+                && self.may_predate_anonymity(stored, account);
         }
         self.config.anonymity_changes > 0
             && self.config.anonymous_up_to >= UNTIL_IMPORTED
@@ -169,17 +164,15 @@ impl Room {
     }
 
     /// Adds the end of the reserved nicknames that would identify somebody under `after` to the rows of that change.
-    pub(crate) fn end_revealing_reservations(
-        &self,
-        after: &RoomConfig,
-        rows: &mut Vec<RoomAffiliation>,
-    ) {
+    pub(crate) fn end_revealing_reservations(&self, after: &RoomConfig, ranks: &mut RankChanges) {
+        let rows = &mut ranks.affiliations;
         if self.exposes_authors(&self.config, after) {
             self.affiliations.end_pseudonyms(rows, |account, key| {
                 self.is_nick_free(account.as_str(), key)
             });
         } else if after.conceals_jids(&self.config) {
-            self.affiliations.end_address_nicks(rows);
+            self.affiliations
+                .end_imposed_nicks(&ranks.assigned_names, rows);
         }
     }
 
@@ -199,12 +192,13 @@ impl Room {
         }
     }
 
-    /// After the change from `old`, replaces the occupants' pseudonyms by their addresses, or their addresses by anonymous
-    /// nicknames. The others only see them leave. Returns the keys of the new nicknames, in an order that says nothing about the
-    /// old ones, to be announced once the occupant ids have changed.
+    /// After the change from `old`, replaces the occupants' pseudonyms by their addresses, or their imposed nicknames by
+    /// anonymous ones. The others only see them leave. Returns the keys of the new nicknames, in an order that says nothing about
+    /// the old ones, to be announced once the occupant ids have changed.
     pub(crate) fn rename_revealing_occupants(
         &mut self,
         old: &RoomConfig,
+        names: &AssignedNames,
         out: &mut Effects,
     ) -> Vec<String> {
         let is_concealing = self.config.conceals_jids(old);
@@ -216,7 +210,7 @@ impl Room {
         let mut renamed = Vec::new();
         for (key, occupant) in self.occupants.iter() {
             let is_revealing = if is_concealing {
-                is_address(occupant.nick(), occupant.account.as_str())
+                names.is_imposed(occupant.nick(), occupant.account.as_str())
             } else {
                 is_pseudonym(occupant.nick(), &occupant.account)
             };

@@ -36,6 +36,7 @@ use eider_xmpp::stanza::{Kind, PresenceType, Stanza};
 use futures_util::stream::{self, StreamExt};
 
 use crate::creating::{initial_config, is_host_admin, may_create};
+use crate::imposed_nicks::AssignedNames;
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effect, Effects, Event, Incoming, Room};
@@ -130,8 +131,9 @@ impl Task {
                 storage.room_occupants_set(room, &rows).await?;
             }
         }
+        let names = self.names_of_kept(&room).await?;
         let stored = self.take_kept_occupants();
-        let effects = self.readmit(&mut room, &stored, leaver);
+        let effects = self.readmit(&mut room, &stored, &names, leaver);
         room.load_granted(&stored, clock::timestamp());
         self.stored_roles = room.granted();
         let is_client = |row: &&RoomOccupant| !row.nick.is_empty() && !is_step_row(&self.jid, row);
@@ -162,6 +164,15 @@ impl Task {
         fault::reached(Point::RoomLoaded);
         self.state = RoomState::Room(Box::new(room));
         Ok(effects)
+    }
+
+    /// Precedes [`Task::take_kept_occupants`], so that the next attempt to load finds the list if the database fails here.
+    async fn names_of_kept(&self, room: &Room) -> Result<AssignedNames, eider_storage::Error> {
+        let RoomState::Unloaded(Some(kept)) = &self.state else {
+            return Ok(AssignedNames::default());
+        };
+        room.names_of_stored(&*self.shared.storage, &kept.occupants)
+            .await
     }
 
     /// Takes the occupants that were kept when the room's state was discarded.
@@ -198,6 +209,7 @@ impl Task {
         &self,
         room: &mut Room,
         stored_list: &[RoomOccupant],
+        names: &AssignedNames,
         leaver: Option<u64>,
     ) -> Effects {
         let (mut effects, mut missing) = (Effects::default(), BTreeMap::new());
@@ -216,7 +228,7 @@ impl Task {
             let presence = Stanza::parse_stored(stored.presence.clone()).ok();
             // `true`: a former occupant need not give the room's password again.
             let may_enter = room.access().enter(&from.bare, true).is_ok()
-                && !room.may_be_exposed(&stored.nick, &from.bare)
+                && !room.may_be_exposed(stored, &from.bare, names)
                 && self
                     .shared
                     .check_ban_lists(&from.bare, self.jid.domain())
@@ -240,11 +252,8 @@ impl Task {
         for (client, stored) in readmitted {
             let read_position = ReadPosition::of_stored(stored, live);
             let is_waiting = !stored.knows_occupants && client.is_awake();
-            if let Some(address) = room
-                .occupants
-                .of(client.key)
-                .map(|occupant| occupant.jid.to_jid())
-            {
+            if let Some(occupant) = room.occupants.of(client.key) {
+                let address = occupant.jid.to_jid();
                 self.shared
                     .sessions
                     .seat(&client, &address, read_position.position);
@@ -261,10 +270,10 @@ impl Task {
         // Several clients of one user can share a nickname. The occupant has left only if none of them was readmitted.
         missing.retain(|key, _| room.occupants.get(key).is_none());
         for stored in missing.values() {
-            room.announce_not_readmitted(stored, &mut effects);
+            room.announce_not_readmitted(stored, names, &mut effects);
         }
         // The group may have been opened while the server was stopped.
-        room.impose_reserved_nicks(&mut effects);
+        room.impose_reserved_nicks(names, &mut effects);
         effects
     }
 

@@ -153,8 +153,6 @@ pub fn change_stored(
     let (config, mut affiliations) = result.map_err(text)?;
     if config.reveals_jids(&before) {
         known.end_pseudonyms(&mut affiliations, |_, _| true);
-    } else if config.conceals_jids(&before) {
-        known.end_address_nicks(&mut affiliations);
     }
     let subject = Stanza::parse_stored(settings.subject.clone()).ok();
     Ok((config.stored(subject.as_ref()), affiliations))
@@ -218,8 +216,8 @@ mod tests {
 
     const ROOM: &str = "team@conference.x";
 
-    /// Changes a members-only room that shows addresses. Its owner's nickname is her address with a number.
-    fn changed(owner: &str, fields: &[(&str, &str)]) -> (RoomConfig, Vec<RoomAffiliation>) {
+    /// Changes a members-only room that shows addresses.
+    fn changed(owner: &str, fields: &[(&str, &str)]) -> RoomConfig {
         let config = RoomConfig {
             is_open: true,
             members_only: true,
@@ -228,7 +226,6 @@ mod tests {
         };
         let entry = Entry {
             affiliation: Affiliation::Owner,
-            nick: Some(format!("{owner} (2)")),
             ..Entry::default()
         };
         let fields = fields
@@ -246,16 +243,13 @@ mod tests {
             &change,
             true,
         );
-        let (settings, rows) = result.expect("a valid change");
-        (
-            serde_json::from_slice(&settings.config).expect("a configuration"),
-            rows,
-        )
+        let (settings, _) = result.expect("a valid change");
+        serde_json::from_slice(&settings.config).expect("a configuration")
     }
 
     #[test]
     fn opening_a_room_keeps_its_member_list_from_strangers_unless_the_change_names_it() {
-        let (config, _) = changed("anna@x", &[("membersonly", "0")]);
+        let config = changed("anna@x", &[("membersonly", "0")]);
         assert!(config.shows_jids);
         assert!(config.member_list.has(Role::Moderator));
         assert!(!config.member_list.has(Role::Participant));
@@ -263,24 +257,14 @@ mod tests {
 
         let mut fields = vec![("membersonly", "0")];
         fields.extend(["moderator", "participant", "visitor"].map(|role| ("getmemberlist", role)));
-        let (config, _) = changed("anna@x", &fields);
+        let config = changed("anna@x", &fields);
         assert!(config.member_list.has(Role::Visitor));
     }
 
     #[test]
     fn opening_the_room_of_a_shared_group_hides_its_members() {
-        let (config, _) = changed(ROOM, &[("membersonly", "0")]);
+        let config = changed(ROOM, &[("membersonly", "0")]);
         assert!(config.hides_members());
-    }
-
-    #[test]
-    fn a_stored_room_that_becomes_anonymous_reserves_no_address() {
-        let (_, rows) = changed("anna@x", &[("whois", "moderators")]);
-        let nick = rows.first().and_then(|row| row.nick.as_deref());
-        assert!(
-            nick.is_some_and(|nick| nick.starts_with("anon-")),
-            "{nick:?}"
-        );
     }
 
     #[test]

@@ -29,6 +29,7 @@ use smallvec::SmallVec;
 use crate::change::{Change, RankChanges, Update};
 use crate::config::RoomConfig;
 use crate::history::no_subject;
+use crate::imposed_nicks::AssignedNames;
 use crate::large_rooms::{Acquaintance, Audience};
 use crate::occupant::{Client, LeaveOutcome, Occupant, PresenceDetails};
 use crate::read_position::DeliveryState;
@@ -510,14 +511,19 @@ impl Room {
     }
 
     /// Broadcasts the departure of an occupant who was stored with the room, but was not readmitted when it was loaded again.
-    pub(crate) fn announce_not_readmitted(&self, stored: &RoomOccupant, out: &mut Effects) {
+    pub(crate) fn announce_not_readmitted(
+        &self,
+        stored: &RoomOccupant,
+        names: &AssignedNames,
+        out: &mut Effects,
+    ) {
         let is_hidden =
             Role::from_name(&stored.role).is_some_and(|role| !self.config.broadcast.has(role));
         let real = FullJid::parse(&stored.jid).map(|real| real.bare());
         // Her occupant id has changed, and the new one will be shown with her address.
         let real = real
             .ok()
-            .filter(|real| !self.may_be_exposed(&stored.nick, real));
+            .filter(|real| !self.may_be_exposed(stored, real, names));
         if !is_hidden && let Some(gone) = self.departure(&stored.nick, real.as_ref()) {
             out.reflect_to(Audience::below(stored.known_below), gone, None);
         }

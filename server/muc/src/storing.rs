@@ -283,6 +283,8 @@ impl Task {
             self.check_change(room, &mut update).await?;
             self.shared.exclude_from_links(room, &update).await?;
             self.record_cleared_subject(room, &update).await?;
+            let reading = room.add_assigned_names(&*self.shared.storage, &mut update);
+            reading.await.map_err(|error| storage_error(&error))?;
             Ok::<_, StanzaError>(successor)
         })
         .await;

@@ -173,7 +173,7 @@ impl StoredOccupants {
     /// the room's own address.
     pub(crate) fn of(room: &Room, now: ReadPosition) -> StoredOccupants {
         let clients = room.occupants().clients();
-        let clients = clients.map(|(occupant, client)| client_row(occupant, client, now));
+        let clients = clients.map(|(occupant, client)| client_row(room, occupant, client, now));
         let mut occupants: Vec<_> = clients.chain(room.granted()).collect();
         if !room.occupants().is_empty() {
             occupants.extend(room.stored_steps.rows(&room.jid));
@@ -189,16 +189,29 @@ impl StoredOccupants {
         let occupant = room.occupants().of(session)?;
         let mut clients = occupant.clients.iter();
         let client = clients.find(|client| client.handle.key == session)?;
-        Some(client_row(occupant, client, room.live_position()))
+        Some(client_row(room, occupant, client, room.live_position()))
     }
 }
 
-fn client_row(occupant: &Occupant, client: &Client, now: ReadPosition) -> RoomOccupant {
+fn client_row(
+    room: &Room,
+    occupant: &Occupant,
+    client: &Client,
+    now: ReadPosition,
+) -> RoomOccupant {
+    // The id shows the next load whether `whois` has changed meanwhile. Readmitting the client strips it.
+    let presence = if room.has_become_anonymous() {
+        let last = client.last_presence();
+        last.rewrite().append(&occupant.id).build().into_bytes()
+    } else {
+        client.presence.clone()
+    };
+
     RoomOccupant {
         jid: client.handle.full.as_str().to_owned(),
         nick: occupant.nick().to_owned(),
         role: occupant.role.as_str().to_owned(),
-        presence: client.presence.clone(),
+        presence,
         // A client is behind if its mailbox was full. An inactive client still gets all messages; only joins and leaves are held
         // back.
         sent_up_to: Position(match client.delivery_state {

@@ -4,6 +4,9 @@ use eider_xmpp::element::Element;
 
 use super::*;
 use crate::absent_members::Missed;
+use crate::affiliation::Affiliations;
+use crate::imposed_nicks::AssignedNames;
+use crate::unloading::StoredOccupants;
 
 fn stanza_of(content: &str) -> Stanza {
     let message = format!("<message type='groupchat' from='{ROOM}/a'>{content}</message>");
@@ -152,13 +155,48 @@ fn including_everybody_replaces_no_affiliation() {
 }
 
 #[test]
-fn a_room_that_has_become_anonymous_readmits_nobody_under_her_address() {
+fn an_imposed_nickname_is_readmitted_unless_the_room_has_become_anonymous_meanwhile() {
     let config = RoomConfig {
-        anonymity_changes: 2,
+        anonymity_changes: 1,
         ..RoomConfig::default()
     };
-    let room = Bench::new(config, &[]).room;
-    let anna = BareJid::parse("anna@x").expect("a JID");
-    assert!(room.may_be_exposed("anna@x", &anna));
-    assert!(!room.may_be_exposed("Fox", &anna));
+    let mut bench = Bench::new(config, &[]);
+    let anna = client("anna@x/a");
+    bench.add_client(&anna, "Anna Berg", Role::Participant);
+    let mut stored = StoredOccupants::client(&bench.room, anna.key).expect("a client");
+    let names = annas_name();
+    assert!(!bench.room.may_be_exposed(&stored, &anna.bare, &names));
+
+    bench.room.config.anonymity_changes = 3;
+    for (nick, expected) in [("Anna Berg", true), ("anna@x", true), ("Fox", false)] {
+        stored.nick = nick.to_owned();
+        let is_exposed = bench.room.may_be_exposed(&stored, &anna.bare, &names);
+        assert_eq!(is_exposed, expected, "{nick}");
+    }
+}
+
+fn annas_name() -> AssignedNames {
+    AssignedNames([("anna@x".to_owned(), "Anna Berg".to_owned())].into())
+}
+
+#[test]
+fn only_imposed_reservations_end_when_a_room_becomes_anonymous() {
+    for (jid, nick, is_replaced) in [
+        ("anna@x", "anna@x (2)", true),
+        ("anna@x", "Anna Berg (2)", true),
+        ("anna@x", "anna", false),
+        ("anna@x", "Fox", false),
+        ("bert@x", "Anna Berg", false),
+    ] {
+        let entry = Entry {
+            nick: Some(nick.to_owned()),
+            ..Entry::default()
+        };
+        let mut rows = Vec::new();
+        Affiliations::new(&[entry.stored(jid)]).end_imposed_nicks(&annas_name(), &mut rows);
+
+        let new = rows.first().and_then(|row| row.nick.as_deref());
+        let is_random = new.map(|new| new.starts_with("anon-"));
+        assert_eq!(is_random, is_replaced.then_some(true), "{nick}");
+    }
 }

@@ -39,9 +39,20 @@ pub(super) async fn plan(
 ) -> Result<ChangedRoom, Failure> {
     let archives = host_of(config, room).archives();
     let before = record.settings;
-    let (settings, rows) = changed(room, before.clone(), known, change.clone(), archives).await?;
+    let (settings, mut rows) = changed(
+        room,
+        before.clone(),
+        known.clone(),
+        change.clone(),
+        archives,
+    )
+    .await?;
     eider_muc::check_opening(&before, &settings, &accounts.sessions.peers)
         .map_err(|text| Failure::new(FailureKind::Failed, text))?;
+
+    let storage = accounts.cache.storage();
+    eider_muc::end_stored_imposed_nicks(storage, room, &before, &settings, &known, &mut rows)
+        .await?;
     Ok(ChangedRoom {
         id: record.id,
         settings,
