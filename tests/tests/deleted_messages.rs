@@ -497,7 +497,9 @@ async fn a_forced_archive_overrides_hints_but_delivers_nothing_more() -> Result<
     ensure!(!waiting.contains("headline"), "{waiting}");
 
     let stanzas = [
-        chat("a", &format!("<body>no-store</body>{NO_STORE}")),
+        format!(
+            "<message type='chat' to='bert@localhost/desk' id='a'><body>no-store</body>{NO_STORE}</message>"
+        ),
         chat(
             "b",
             "<body>not-permanent</body><no-permanent-store xmlns='urn:xmpp:hints'/>",

@@ -368,6 +368,9 @@ impl Pipeline {
             if let Some(reason) = self.recipient_refusal(out, cached, &stanza) {
                 return self.unavailable(out, &stanza, reason);
             }
+            if let Some(next) = self.refuse_presence_poll(out, cached, &stanza) {
+                return next;
+            }
             // An account that is under the spam limits remembers who has written to it, so that it may reply.
             self.cache.correspondents.note(cached, out.from, &stanza);
         }

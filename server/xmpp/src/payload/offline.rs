@@ -13,15 +13,31 @@ pub fn storable(stanza: &Stanza, kind: MessageType) -> bool {
         && !is_archive_result(stanza)
 }
 
-/// Whether a message is dropped without an error if no client can take it. It is never stored, and its recipient would not notice
-/// it, so errors would let anybody poll whether she is online.
+/// Whether a message is dropped without an error if no client can take it. It is never stored, and its recipient would not miss
+/// it, so errors would let anybody poll whether she is online. A `no-store` edit counts, because a stored edit follows it.
 pub fn is_dropped_silently(stanza: &Stanza) -> bool {
+    let is_expendable = || {
+        visible::is_blank(stanza)
+            || visible::is_transient(stanza)
+            || (hints::no_store(stanza) && !visible::has_content(stanza))
+    };
     stanza.kind() == Kind::Message
+        && match stanza.message_type() {
+            MessageType::Chat => is_expendable() || is_archive_result(stanza),
+            // A `normal` archive result reaches only the resource that it names, so its error tells nothing about the others.
+            MessageType::Normal => is_expendable(),
+            _ => false,
+        }
+}
+
+/// Whether a message may be neither stored nor dropped silently, so that its sender gets an error if no client can take it.
+pub fn needs_online_recipient(stanza: &Stanza) -> bool {
+    hints::no_store(stanza)
         && matches!(
             stanza.message_type(),
             MessageType::Chat | MessageType::Normal
         )
-        && (visible::is_blank(stanza) || (hints::no_store(stanza) && !visible::has_content(stanza)))
+        && !is_dropped_silently(stanza)
 }
 
 /// A result of an archive query (XEP-0313) is of use only to the session that sent the query.
@@ -29,6 +45,7 @@ fn is_archive_result(stanza: &Stanza) -> bool {
     stanza.has("result", ns::MAM)
         && stanza.to().is_some_and(|to| !to.is_bare())
         && !hints::is_kept(stanza)
+        && !visible::has_content(stanza)
 }
 
 #[cfg(test)]
@@ -45,6 +62,9 @@ mod tests {
 
         assert!(!is_stored("<result xmlns='urn:xmpp:mam:2'/>"));
         assert!(is_stored("<result xmlns='urn:xmpp:mam:2'/><body>a</body>"));
+        assert!(is_stored(
+            "<result xmlns='urn:xmpp:mam:2'/><subject>a</subject>"
+        ));
         assert!(is_stored("<result xmlns='urn:test'/>"));
     }
 }

@@ -9,7 +9,6 @@
 //! A message has a row for each account that stores it. The sender's row is `outgoing`. The recipient's row can be a debt even if
 //! the recipient is online.
 
-use eider_config::Feature;
 use eider_xmpp::payload::amp::{Action, Condition, Deliver, MatchResource, Rules};
 use eider_xmpp::payload::carbons::Copies;
 use eider_xmpp::stanza::{Stanza, error_reply};
@@ -18,7 +17,6 @@ use super::outgoing::Outgoing;
 use super::privacy::SeemsOffline;
 use super::{Next, Pipeline, Sides};
 use crate::account::cache::CachedAccount;
-use crate::account::reach::PrivacyList;
 use crate::destination::Destination;
 use crate::messages::delivery::Recipients;
 use crate::messages::message::Message;
@@ -154,27 +152,6 @@ impl Pipeline {
             // `Alert` and `Error` discard the message. `Notify` gets here only if it would not be delivered anyway.
             _ => Next::End(reply),
         }
-    }
-
-    /// Whether the sender may see the recipient's presence. `None` if the recipient's contacts must be loaded first.
-    fn sees_presence(&self, out: &Outgoing<'_>, recipient: Option<&CachedAccount>) -> Option<bool> {
-        // A sender whom the recipient refuses, for example by blocking, may not. Privacy lists are skipped, because each session
-        // has its own, and `seems_offline` covers the sessions that hide from the sender.
-        let Some(account) = recipient.filter(|account| account.allows(out.from, PrivacyList::Skip))
-        else {
-            return Some(false);
-        };
-        if out.from.bare_str() == out.to.bare_str() {
-            return Some(true);
-        }
-        // A host without rosters never loads contacts, so `None` would make the caller retry forever.
-        let host = out.config.host(out.to.domain());
-        if !host.is_some_and(|host| host.has(Feature::Roster)) {
-            return Some(false);
-        }
-        let contacts = self.rosters.cached_contacts(account.id)?;
-        // `from` is the direction of a subscription in which the contact receives the account's presence (RFC 6121).
-        Some(contacts.state(out.from.bare_str()).from())
     }
 }
 

@@ -1,17 +1,20 @@
-//! Checks that the parties of a message may reach each other, and prevents senders from detecting invisible sessions.
+//! Checks that the parties of a message may reach each other, and prevents senders from detecting hidden sessions.
 
 use std::sync::Arc;
 
+use eider_config::Feature;
 use eider_xmpp::error::StanzaError;
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
+use eider_xmpp::payload::offline;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::stanza::Stanza;
 
 use super::outgoing::Outgoing;
-use super::{Pipeline, defers_sender_rules};
+use super::{Next, Pipeline, defers_sender_rules, may_be_exempt};
 use crate::account::cache::CachedAccount;
 use crate::account::reach::{PrivacyList, Refusal};
+use crate::destination::Destination;
 use crate::sessions::SessionHandle;
 
 /// The addresses in the `to` or `from` attribute of a message's mediated invitations and declines (XEP-0045 §7.8.2). They are
@@ -40,6 +43,15 @@ fn is_exempt(out: &Outgoing<'_>, stanza: &Stanza, refusal: &Refusal) -> bool {
                 || child.is("store", ns::HINTS)
                 || child.ns == ns::EIDER_NOTIFY
         })
+}
+
+/// Whether the sender is a backend, a service of this server or an external component. The operator runs those.
+fn is_from_operator(out: &Outgoing<'_>) -> bool {
+    match Destination::of(out.config, out.from) {
+        Destination::Server(_) | Destination::Component(..) => true,
+        Destination::Account(_) => out.is_by_server(),
+        Destination::Remote => out.config.component(out.from.domain()).is_some(),
+    }
 }
 
 /// Describes an error of the sender's own rules.
@@ -113,6 +125,64 @@ impl Pipeline {
             Refusal::BlockList => "the recipient has blocked the sender",
             Refusal::PrivacyList => "the recipient's privacy list denies the sender",
         })
+    }
+
+    /// Refuses a message that would get an error only while its recipient is offline, unless the sender may see her presence.
+    /// Otherwise a stranger could poll it. Returns `None` if the message may continue.
+    pub(super) fn refuse_presence_poll(
+        &self,
+        out: &Outgoing<'_>,
+        account: &CachedAccount,
+        stanza: &Stanza,
+    ) -> Option<Next> {
+        if !offline::needs_online_recipient(stanza) || is_from_operator(out) {
+            return None;
+        }
+        // A bot's hook takes messages at any time, and a user's retraction never gets an error.
+        if out.config.is_bot(out.to.bare_str())
+            || may_be_exempt(out.config, out.from, out.to, stanza)
+        {
+            return None;
+        }
+
+        // The sender knows of a session already if he names its resource, or if it has sent him directed presence.
+        let is_known =
+            |one: &Arc<SessionHandle>| one.full == *out.to || one.has_directed(out.from.bare_str());
+        if self.sessions.of(out.to.bare_str()).iter().any(is_known) {
+            return None;
+        }
+
+        let reason = "it has a no-store hint, and the sender may not see the recipient's presence";
+        match self.sees_presence(out, Some(account)) {
+            Some(true) => None,
+            Some(false) => Some(self.unavailable(out, stanza, reason)),
+            None => Some(Next::LoadContacts(out.to.bare())),
+        }
+    }
+
+    /// Whether the sender may see the recipient's presence. `None` if the recipient's contacts must be loaded first.
+    pub(super) fn sees_presence(
+        &self,
+        out: &Outgoing<'_>,
+        recipient: Option<&CachedAccount>,
+    ) -> Option<bool> {
+        // A sender whom the recipient refuses, for example by blocking, may not. Privacy lists are skipped, because each session
+        // has its own, and `seems_offline` covers the sessions that hide from the sender.
+        let Some(account) = recipient.filter(|account| account.allows(out.from, PrivacyList::Skip))
+        else {
+            return Some(false);
+        };
+        if out.from.bare_str() == out.to.bare_str() {
+            return Some(true);
+        }
+        // A host without rosters never loads contacts, so `None` would make the caller retry forever.
+        let host = out.config.host(out.to.domain());
+        if !host.is_some_and(|host| host.has(Feature::Roster)) {
+            return Some(false);
+        }
+        let contacts = self.rosters.cached_contacts(account.id)?;
+        // `from` is the direction of a subscription in which the contact receives the account's presence (RFC 6121).
+        Some(contacts.state(out.from.bare_str()).from())
     }
 
     pub(super) fn seems_offline(&self, out: &Outgoing<'_>) -> SeemsOffline {
