@@ -241,6 +241,12 @@ async fn an_invitee_learns_the_inviters_name_and_her_own_user_name() -> Result<(
     // A web server on another port gets the cookie too, but not the fragment.
     let stolen = request(&server, "POST /chat/login", &cookie, "").await?;
     stolen.expect(204, &[]);
+
+    // The client learns whether the device is trusted. Browsers do not send a cleared box.
+    page.expect(200, &["name='trusted' checked", "shared computer"]);
+    opened.expect(303, &["&trusted=false\r"]);
+    let ticked = post(&server, "/chat/open", &format!("trusted=on&login={sealed}")).await?;
+    ticked.expect(303, &["&trusted=true\r"]);
     Ok(())
 }
 

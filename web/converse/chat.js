@@ -31,6 +31,7 @@ import { limitVCardRequests } from './plugins/vcards.js';
 const server = await (await fetch('server.json')).json();
 const ownOrigins = [location.origin, ...server.uploads];
 const body = location.hash.match(/login=[\w-]+/)?.[0];
+const trustChoice = location.hash.match(/&trusted=(\w+)/)?.[1];
 const handedOver = await fetch('login', { method: 'POST', body });
 /** @type {{jid?: string, password?: string, room?: string}} The login from the invitation page or the identity provider. */
 const login = handedOver.status === 200 ? await handedOver.json() : {};
@@ -119,6 +120,8 @@ converse.plugins.add('private-groups', {
 
 converse.plugins.add('eider', {
     initialize() {
+        // The invitation page's box applies only to its own login, because the fragment can outlast that.
+        if (login.jid && trustChoice) this._converse.state.config.save({ trusted: trustChoice === 'true' });
         accessibility();
         inputMethods();
         stayLoggedIn(this._converse);

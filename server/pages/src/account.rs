@@ -545,7 +545,7 @@ impl<'a> Session<'a> {
         }
         let password = self.create_password(BROWSER_PASSWORD).await?;
         let login = chat::seal(self.pages, &self.account, &password, chat::Start::default());
-        Ok(chat::redirect("chat/", &login))
+        Ok(chat::redirect("chat/", &login, None))
     }
 
     async fn create_password(&self, name: &str) -> Result<String, Problem> {

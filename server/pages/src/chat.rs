@@ -62,17 +62,21 @@ pub fn button(
     start: Start,
 ) -> Html {
     html!(
-        "<form method='post' action='../chat/open'><input type='hidden' name='login' value='{login}'>\
-         <button>{text}</button></form>",
+        "<form method='post' action='../chat/open'>\
+         <label class='trust'><input type='checkbox' name='trusted' checked>{trusted} <small>{hint}</small></label>\
+         <input type='hidden' name='login' value='{login}'><button>{text}</button></form>",
+        trusted = texts.trusted,
+        hint = texts.trusted_hint,
         login = seal(pages, account, password, start),
         text = texts.open_chat,
     )
 }
 
-/// Sends the browser to the client, at this relative URL.
-pub fn redirect(url: &str, sealed: &str) -> Response {
+/// Sends the browser to the client, at this relative URL. Without `is_trusted`, the choice from the client's login form applies.
+pub fn redirect(url: &str, sealed: &str, is_trusted: Option<bool>) -> Response {
     let (head, tail) = sealed.split_at(sealed.len().saturating_sub(TAIL_LENGTH));
-    let response = Redirect::to(&format!("{url}#login={tail}")).into_response();
+    let choice = is_trusted.map_or_else(String::new, |value| format!("&trusted={value}"));
+    let response = Redirect::to(&format!("{url}#login={tail}{choice}")).into_response();
     with_cookie(response, COOKIE, head, COOKIE_SECONDS)
 }
 
@@ -80,7 +84,9 @@ pub fn redirect(url: &str, sealed: &str) -> Response {
 pub async fn open(State(pages): State<Arc<Pages>>, form: Form) -> Response {
     let sealed = form.get("login");
     let login: Option<Login> = pages.tickets.unseal(sealed, clock::timestamp());
-    redirect("./", if login.is_some() { sealed } else { "" })
+    let sealed = if login.is_some() { sealed } else { "" };
+    let is_trusted = !form.get("trusted").is_empty();
+    redirect("./", sealed, Some(is_trusted))
 }
 
 /// Gives the client its login, and deletes the cookie. The form has the part from the fragment.

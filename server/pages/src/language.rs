@@ -91,6 +91,8 @@ texts! {
     your_address,
     remember_user_name,
     log_in_with_app,
+    trusted,
+    trusted_hint,
     open_chat,
     manage_account,
     invalid_link,

@@ -15,7 +15,7 @@ import {
   step,
 } from "./browser.js";
 import { login, user } from "./chat.js";
-import { person, xml } from "./people.js";
+import { accept, person, xml } from "./people.js";
 
 /** @typedef {import("puppeteer-core").Page} Page */
 
@@ -106,6 +106,7 @@ await step("the two are contacts, and chat", async () => {
   await inviter.say("Welcome");
   await newcomer.reads("Welcome");
   await screenshot(friend, "chat");
+  assert.equal(await friend.evaluate(() => localStorage.eiderAccount), FRIEND);
 });
 await checkWindows();
 await step("Romeo sees his web client on the account page, and logs it out", async () => {
@@ -158,4 +159,18 @@ await step("a reload creates no second device password, and undoes no logout", a
   await page.goto(link);
   await inspect(page, "used-link", "cannot be used");
 });
+await step(
+  "an invitee who clears the box on a shared computer does not stay logged in",
+  async () => {
+    await enterAccountPage(romeo);
+    await follow(romeo, "[value=invite] ~ button");
+    const fields = { display_name: "Pages Guest", new_password: env.EIDER_PASSWORD };
+    const page = await accept(await scan(romeo), fields, true);
+    await page.click("[name=trusted]");
+    await follow(page, "button");
+    await user(page).sees("h2 button", env.EIDER_ROMEO.split("@")[0]);
+    await page.reload();
+    await page.waitForSelector("#trust:not(:checked)");
+  },
+);
 await finish();

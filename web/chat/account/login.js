@@ -129,6 +129,10 @@ export async function logIn(address, password) {
 
 /** The login from an invitation or an identity provider. @returns {Promise<HandedOverLogin | undefined>} */
 export async function fetchHandedOverLogin() {
+    // The invitation page has its own box. If its login has expired, the login form shows the choice.
+    const choice = location.hash.match(/&trusted=(\w+)/)?.[1];
+    if (choice) chooseTrust(choice === 'true');
+
     const body = location.hash.match(/login=[\w-]+/)?.[0];
     const response = await fetch('login', { method: 'POST', body }).catch(() => undefined);
     return response?.status === 200 ? response.json() : undefined;
