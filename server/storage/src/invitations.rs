@@ -257,7 +257,8 @@ pub trait Invitations: Sql {
 
     /// A usable invitation, which may have expired.
     async fn invitation_get(&self, id: &str) -> Result<Option<InvitationRecord>, Error> {
-        let sql = format!("{SELECT} WHERE id = $1 AND {}", usable!());
+        let not_ended = resets::not_ended();
+        let sql = format!("{SELECT} WHERE id = $1 AND {} AND {not_ended}", usable!());
         let rows = self.select(statement!(sql, id)).await?;
         rows.first(read_invitation)
     }
@@ -274,7 +275,8 @@ pub trait Invitations: Sql {
         let (at, id) = after.unwrap_or((Timestamp(i64::MAX), ""));
         let sql = format!(
             "{SELECT} WHERE ($1 IS NULL OR host = $1) AND state = 0 AND expires_at > $2 AND (created_at, id) < ($3, $4)
-             ORDER BY created_at DESC, id DESC LIMIT $5"
+             AND {} ORDER BY created_at DESC, id DESC LIMIT $5",
+            resets::not_ended()
         );
         let query = statement!(sql, host, now, at, id, limit);
         self.select(query).await?.all(read_invitation)
@@ -332,10 +334,10 @@ pub trait Invitations: Sql {
     }
 
     /// Deletes the password reset links that an account has created for other accounts. A link stays if its account is new and
-    /// empty, because it then serves as an invitation.
+    /// empty, because it then serves as an invitation. It ends once that account is in use.
     async fn invitation_revoke_created_resets(&self, creator: AccountId) -> Result<(), Error> {
-        let delete = resets::revoke_created(self.dialect(), creator);
-        self.execute(delete).await.map(drop)
+        let statements = resets::revoke_created(self.dialect(), creator);
+        self.transact(Transaction::of(statements)).await.map(drop)
     }
 
     /// Replaces the creator of an unused invitation. Returns false if there is none. If the inviter has created it, it still passes

@@ -469,6 +469,21 @@ pub async fn a_creators_reset_links_for_used_accounts_are_revoked(bench: &mut Be
     let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
     let ids = Vec::from_iter(left.iter().map(|link| link.id.as_str()));
     assert_eq!(ids, ["own", "invitation", "first", "by-another"]);
+
+    // The spared link survives a message and another new password, but not the first login. A later link works.
+    s.invitation_revoke_created_resets(root).await.unwrap();
+    let commit = commit_of("welcome", vec![row(newcomer, 0, ALICE, ARCHIVED, NOW)]);
+    s.archive_commit(commit).await.unwrap();
+    assert!(s.invitation_get("first").await.unwrap().is_some());
+
+    let mut later = reset("later", newcomer);
+    later.creator = Some(Creator::account("root@example.org", root));
+    add(s, &later).await;
+    s.account_set_last_logins(&[newcomer], NOW).await.unwrap();
+    assert_eq!(s.invitation_get("first").await.unwrap(), None);
+    assert_eq!(s.invitation_get("later").await.unwrap(), Some(later));
+    let left = s.invitation_list(None, None, NOW, 9).await.unwrap();
+    assert!(left.iter().all(|link| link.id != "first"), "{left:?}");
 }
 
 pub async fn an_invitee_inherits_the_contact_policy(bench: &mut Bench) {
