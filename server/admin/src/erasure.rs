@@ -26,7 +26,7 @@ use eider_config::{Config, ConfigWatch};
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, AccountChanges, Change, Mark};
 use eider_core::account::clients::log_out_for_erasure;
-use eider_core::account::leftovers::{erase_kept_nodes, erase_nodes};
+use eider_core::account::leftovers::{erase_kept_nodes, erase_rooms_and_nodes};
 use eider_core::peers::FeatureLevel;
 use eider_muc::Rooms;
 use eider_storage::{AccountId, Cause, ErasedRooms, IndexSize, Storage, Timestamp};
@@ -170,7 +170,7 @@ impl Eraser {
     ) -> Result<bool, Failure> {
         // This comes before the sessions are closed, so that each device learns of the erasure when it reconnects.
         log_out_for_erasure(&*self.storage, account).await?;
-        erase_nodes(&*self.storage, config, account).await?;
+        erase_rooms_and_nodes(&self.changes, &*self.storage, config, account).await?;
         let jid = account.jid();
         erase_kept_nodes(&*self.storage, config, &|author, _| author == jid).await?;
         // Leftovers are deleted before the account as well as after it, because removing the account is what purges deleted words

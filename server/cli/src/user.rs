@@ -60,9 +60,10 @@ pub enum User {
     },
     /// Remove an account with its roster and archive, and the rooms and pubsub nodes that only it could use
     ///
-    /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted. Other users'
-    /// archives, other rooms and nodes, and abuse reports keep what the account sent to them. Its sent files, and its nodes with
-    /// posts that have other subscribers or members, stay too, until `eider user erase`.
+    /// Members-only rooms without another member, and nodes without another owner or publisher, are deleted unless they hold
+    /// other people's messages or posts. Other users' archives, other rooms and nodes, and abuse reports keep what the account
+    /// sent to them. Its sent files, and its nodes with posts that have other subscribers or members, stay too, until
+    /// `eider user erase`.
     Remove {
         #[command(flatten)]
         accounts: Accounts,

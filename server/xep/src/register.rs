@@ -12,7 +12,7 @@ use eider_config::{Action, Config, ConfigWatch, Feature, Host};
 use eider_core::account::changes::{Account, AccountChanges, Change, Error, NewAccount};
 use eider_core::account::clients::log_out_for_erasure;
 use eider_core::account::invitations::Invitations;
-use eider_core::account::leftovers::erase_nodes;
+use eider_core::account::leftovers::erase_rooms_and_nodes;
 use eider_core::hooks::HostMessageSender;
 use eider_core::sessions::SessionHandle;
 use eider_net::access::{Policy, Subject, counted_address};
@@ -247,7 +247,8 @@ impl Registration {
         }
         let logged_out = log_out_for_erasure(&*self.parts.storage, &account).await;
         logged_out.map_err(|error| storage_error(&error))?;
-        let erased = erase_nodes(&*self.parts.storage, &request.config, &account).await;
+        let (changes, storage) = (&self.parts.changes, &*self.parts.storage);
+        let erased = erase_rooms_and_nodes(changes, storage, &request.config, &account).await;
         erased.map_err(|error| storage_error(&error))?;
         self.apply(request, account, Change::Remove).await?;
         tracing::info!(account = %session.bare, "account removed by its user");

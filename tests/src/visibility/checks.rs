@@ -220,7 +220,7 @@ impl Life<'_> {
         }
         let query = format!("room-occupants?room={}", self.names.room(id));
         let answer = self.site.api(Host::A, &query, Value::Null).await?;
-        // The removal of its last member deletes a members-only room.
+        // The removal of its last member may delete a members-only room.
         let has_members = room
             .people
             .iter()

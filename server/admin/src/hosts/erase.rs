@@ -3,7 +3,7 @@
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
 use eider_core::account::clients::log_out_for_erasure;
-use eider_core::account::leftovers::erase_nodes;
+use eider_core::account::leftovers::erase_rooms_and_nodes;
 use eider_core::messages::notices::{Notices, Texts};
 use eider_core::peers::messages;
 use eider_maintenance::files;
@@ -147,7 +147,7 @@ impl Eraser<'_> {
                 };
                 log_out_for_erasure(context.storage(), &account).await?;
                 let config = context.commands.config.get();
-                erase_nodes(context.storage(), &config, &account).await?;
+                erase_rooms_and_nodes(&changes, context.storage(), &config, &account).await?;
                 match changes.change(config, account, Change::Remove, None).await {
                     Ok(_) | Err(changes::Error::Missing(_)) => self.record_step(1).await?,
                     Err(error) => return Err(error.into()),

@@ -34,20 +34,15 @@ pub(super) async fn delete(
 
     for host in &config.hosts {
         let service = host.rooms_domain();
-        let rooms = storage.room_list_sole(&service, account).await?;
-        let (mut destroyed, mut nodes) = (0_u32, 0);
-        for room in rooms.iter().filter(|room| is_members_only(room)) {
-            let Ok(room) = BareJid::parse(&format!("{}@{service}", room.name)) else {
+        let (mut destroyed, mut nodes) = (0, 0);
+        for room in sole_rooms(storage, &service, account).await? {
+            // A temporary room would end anyway, because nobody can be in it.
+            if room.settings.persistent
+                && may_have_messages_of_others(storage, &room, account).await
+            {
                 continue;
-            };
-            changes.end_room(config, &room, None, None).await?;
-            destroyed += 1;
-            tracing::info!(%room, account, "room destroyed because its last member's account was removed");
-            for _ in 0..SWEEP_STEPS {
-                if storage.sweep(Timestamp::default()).await? == 0 {
-                    break;
-                }
             }
+            destroyed += destroy_room(changes, storage, config, &service, &room, account).await?;
         }
         if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
             let mut unused = Vec::new();
@@ -66,6 +61,58 @@ pub(super) async fn delete(
     room_members::account_removed(storage, config, account).await
 }
 
+/// The members-only rooms of which the account is the last owner, admin or member.
+async fn sole_rooms(
+    storage: &dyn Storage,
+    service: &str,
+    account: &str,
+) -> Result<Vec<RoomRecord>, Error> {
+    let mut rooms = storage.room_list_sole(service, account).await?;
+    rooms.retain(is_members_only);
+    Ok(rooms)
+}
+
+/// Whether a room's archive has another sender, or cannot be read. The room itself counts as a sender, because it stands in for
+/// unknown ones, such as those of imported messages.
+async fn may_have_messages_of_others(
+    storage: &dyn Storage,
+    room: &RoomRecord,
+    account: &str,
+) -> bool {
+    // Of two senders, at least one is not the account.
+    match storage.archive_peers(room.id, "", 2).await {
+        Ok(senders) => senders.iter().any(|(sender, _)| sender != account),
+        // The outage of an archive database must neither prevent the removal nor lose messages.
+        Err(error) => {
+            tracing::warn!(room = room.name, account, %error, "room kept because its archive cannot be read");
+            true
+        }
+    }
+}
+
+/// Destroys a room with its archive. Returns the number of destroyed rooms, which is 0 if the stored name is invalid.
+async fn destroy_room(
+    changes: &AccountChanges,
+    storage: &dyn Storage,
+    config: &Config,
+    service: &str,
+    room: &RoomRecord,
+    account: &str,
+) -> Result<u32, Error> {
+    let Ok(room) = BareJid::parse(&format!("{}@{service}", room.name)) else {
+        return Ok(0);
+    };
+    changes.end_room(config, &room, None, None).await?;
+    tracing::info!(%room, account, "room destroyed because its last member's account was removed");
+
+    for _ in 0..SWEEP_STEPS {
+        if storage.sweep(Timestamp::default()).await? == 0 {
+            break;
+        }
+    }
+    Ok(1)
+}
+
 /// Whether a room is members-only, according to the configuration that the room service has stored.
 fn is_members_only(room: &RoomRecord) -> bool {
     #[derive(Deserialize)]
@@ -75,17 +122,18 @@ fn is_members_only(room: &RoomRecord) -> bool {
     serde_json::from_slice::<Stored>(&room.settings.config).is_ok_and(|room| room.members_only)
 }
 
-/// Deletes the nodes that only this account publishes to, also those that a removal keeps for their readers. This must run before
-/// an account is erased or deletes itself.
+/// Deletes the members-only rooms that have no other member and the nodes that only this account publishes to, also those that a
+/// removal keeps for other people's sake. This must run before an account is erased or deletes itself.
 ///
 /// # Errors
 /// If storage fails. Running it again continues with what is left.
-pub async fn erase_nodes(
+pub async fn erase_rooms_and_nodes(
+    changes: &AccountChanges,
     storage: &dyn Storage,
     config: &Config,
     account: &Account,
 ) -> Result<(), Error> {
-    // An address that has no account keeps its nodes.
+    // An address that has no account keeps its rooms and nodes.
     if storage
         .account_id(&account.host, &account.localpart)
         .await?
@@ -96,12 +144,16 @@ pub async fn erase_nodes(
 
     let jid = account.jid();
     for host in &config.hosts {
-        let Ok(service) = BareJid::parse(&host.pubsub_domain()) else {
-            continue;
-        };
-        let nodes = sole_nodes(storage, service.as_str(), &jid).await?;
-        let deleted = delete_nodes(storage, &service, &nodes).await?;
-        record(storage, &host.name, 0, deleted).await;
+        let service = host.rooms_domain();
+        let (mut destroyed, mut deleted) = (0, 0);
+        for room in sole_rooms(storage, &service, &jid).await? {
+            destroyed += destroy_room(changes, storage, config, &service, &room, &jid).await?;
+        }
+        if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
+            let nodes = sole_nodes(storage, service.as_str(), &jid).await?;
+            deleted = delete_nodes(storage, &service, &nodes).await?;
+        }
+        record(storage, &host.name, destroyed, deleted).await;
     }
     Ok(())
 }
