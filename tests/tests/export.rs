@@ -16,6 +16,7 @@ use eider_tests::scripts::run::PASSWORD;
 
 use crate::commands::refused;
 use crate::fast::one_round_trip;
+use crate::import_batches::{account, import};
 use crate::pages::{act, log_in};
 
 /// More than fit into one page of the archive, and into one chunk of a download.
@@ -354,6 +355,37 @@ async fn add_dora_and_emma(server: &Server) -> Result<()> {
     Ok(())
 }
 
+/// Gina's name gets a new account afterwards.
+async fn erase_finn_and_gina(server: &Server) -> Result<()> {
+    let users = ["finn", "gina"].map(str::to_owned);
+    server.add_accounts(&users, PASSWORD).await?;
+    run(server, &["user", "erase", "finn@localhost"]).await?;
+    run(server, &["user", "erase", "gina@localhost"]).await?;
+    server.add_accounts(&users[1..], PASSWORD).await?;
+    Ok(())
+}
+
+/// Neither a list nor another server's data brings Finn back, but an administrator can.
+async fn only_finn_stays_erased(server: &Server) -> Result<()> {
+    let list = server.directory.join("people.csv").display().to_string();
+    std::fs::write(&list, "User name\nanna\nfinn\n")?;
+    let import_list = ["user", "import", "localhost", list.as_str(), "--json"];
+    let report = run(server, &import_list).await?;
+    assert!(report.contains("finn@localhost was erased"), "{report}");
+    let done = import(server, "finn@localhost", 1, &[account()]).await?;
+    assert!(done.refused.is_some_and(|reason| reason.contains("erased")));
+    let names = run(server, &["user", "list", "--names"]).await?;
+    assert!(
+        names.contains("gina@") && !names.contains("finn@"),
+        "{names}"
+    );
+
+    server.add_accounts(&["finn".to_owned()], PASSWORD).await?;
+    let report = run(server, &import_list).await?;
+    assert!(!report.contains("was erased"), "{report}");
+    Ok(())
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     let eider = async |server, line: &str| crate::commands::run(server, line, "").await;
@@ -363,6 +395,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     old.add_accounts(&["anna", "bert"].map(str::to_owned), PASSWORD)
         .await?;
     add_dora_and_emma(&old).await?;
+    erase_finn_and_gina(&old).await?;
     let (_phone, outcome) = one_round_trip(&old, "PLAIN", &plain, "").await?;
     assert_eq!(outcome.name, "success");
     let clients = old.json_rows(&["client", "list", "anna@localhost"])?;
@@ -377,7 +410,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     let export = old.directory.join("export").display().to_string();
     eider(&old, &format!("export {export}")).await?;
     let host = std::fs::read_to_string(format!("{export}/localhost.xml"))?;
-    assert_eq!(host.matches("kind='held'").count(), 2, "{host}");
+    assert_eq!(host.matches("kind='held'").count(), 4, "{host}");
 
     // A removal gives the new server a salt of its own.
     let new = Server::start(Kind::Eider, "")?;
@@ -403,6 +436,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
                       JOIN meta ON key = 'name/localhost/chosen/' || id";
     let found: String = database(&new)?.query_row(self_named, [], |row| row.get(0))?;
     assert_eq!(found, "emma 7");
+    only_finn_stays_erased(&new).await?;
     // Releasing a name fails unless it is held.
     eider(&new, "user release dora@localhost").await?;
     eider(&new, "user release bert@localhost").await?;

@@ -59,7 +59,7 @@ pub async fn import(
     run_operation(server, batch).await
 }
 
-fn account() -> Record {
+pub fn account() -> Record {
     Record::Account(Account::default())
 }
 

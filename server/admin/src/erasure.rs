@@ -190,6 +190,7 @@ impl Eraser {
         let hooks = &self.changes.sessions.hooks;
         hooks.forget_creator(&*self.storage, &account.jid()).await?;
         components::forget_creator(&*self.storage, &account.jid()).await?;
+        Mark::Erased(account).set(&*self.storage).await?;
         Ok(existed)
     }
 

@@ -41,7 +41,9 @@ impl Export {
         }
 
         let lost = HashedMark::of_lost_accounts(&*self.storage, &self.config, host).await?;
-        for page in lost.chunks(PAGE_ROWS as usize) {
+        let erased = HashedMark::of_erased_accounts(&*self.storage, host).await?;
+        let rows = PAGE_ROWS as usize;
+        for page in lost.chunks(rows).chain(erased.chunks(rows)) {
             write_marks(out, &mut salts, page);
             out.drain().await?;
         }

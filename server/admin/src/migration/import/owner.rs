@@ -208,14 +208,17 @@ async fn claim(
     if let Some((id, values)) = found.take_if(|found| is_imported(found)) {
         return Ok((id, values, false));
     }
-    let stays_erased = is_erased && (is_new || !batch.recreate);
+    let account = Account::of(jid);
+    let is_new_account = is_new && !batch.is_room;
+    let is_marked = is_new_account && Mark::Erased(&account).get(storage).await?.is_some();
+    let stays_erased = is_marked || (is_erased && (is_new || !batch.recreate));
     let was_imported = mark.as_ref().is_some_and(|mark| mark != CREATING);
     if let Some(reason) = why_removed(jid, stays_erased, is_new && was_imported && !batch.recreate)
     {
         return Err(reason.into());
     }
     if is_new {
-        if !batch.is_room && Account::of(jid).would_inherit(storage, config).await? {
+        if is_new_account && account.would_inherit(storage, config).await? {
             return Err(would_inherit(jid).into());
         }
         let is_wanted = |first: &&Record| matches!(first, Record::Room(_)) == batch.is_room;

@@ -33,6 +33,15 @@ pub(super) struct ExistingAccount {
     id: AccountId,
 }
 
+/// What has happened to an earlier account of an address.
+#[derive(Clone, Copy, Default)]
+struct Past {
+    /// Whether a group's room had banned it.
+    was_banned: bool,
+    /// Whether it was erased here, or on a server that the host has moved from.
+    was_erased: bool,
+}
+
 async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount>, Failure> {
     let account = context.account(address)?;
     let Some(summary) = context
@@ -85,17 +94,16 @@ pub(super) async fn identify(
     problems.into_result()?;
 
     let addresses = Vec::from_iter(sheet.people.iter().map(|one| &one.account));
-    let missing = missing(context, &addresses).await?;
+    let missing = missing(context, &erased, &addresses).await?;
     for person in std::mem::take(&mut sheet.people) {
-        let was_banned = missing.get(&person.account).copied();
-        let existing = match was_banned {
+        let past = missing.get(&person.account).copied();
+        let existing = match past {
             Some(_) => None,
             None => find(context, &person.account).await?,
         };
         let borrowed_rights = borrowed_rights(context, &person)?;
         let Some(existing) = existing else {
-            let was_banned = was_banned == Some(true);
-            let gone = why_gone(context, &erased, &person.account, was_banned).await?;
+            let gone = why_gone(context, &person.account, past.unwrap_or_default()).await?;
             let advice = "to import this row, first add the account by hand";
             match gone.or(borrowed_rights.map(|what| format!("{what}; {advice}"))) {
                 Some(reason) => sheet.skip(person.line, reason),
@@ -135,14 +143,14 @@ async fn use_plain_spellings(
 ) -> Result<(), Failure> {
     let turkish = Vec::from_iter(people.iter_mut().filter(|one| one.plain_account.is_some()));
     let addresses = Vec::from_iter(turkish.iter().map(|one| &one.account));
-    let missing = missing(context, &addresses).await?;
+    let missing = missing(context, erased, &addresses).await?;
     for person in turkish {
         let account = context.account(&person.account)?;
-        if let Some(&was_banned) = missing.get(&person.account)
+        if let Some(past) = missing.get(&person.account)
             && account.check_is_local(&context.config).is_ok()
             && !account.is_privileged(&context.config)
-            && !was_banned
-            && !erased.has(&person.account)
+            && !past.was_banned
+            && !past.was_erased
             && let Some(plain) = person.plain_account.take()
         {
             person.account = plain;
@@ -162,16 +170,11 @@ fn borrowed_rights(context: &Context, person: &Person) -> Result<Option<String>,
 }
 
 /// Why an import must not create this account again, if it has existed.
-async fn why_gone(
-    context: &Context,
-    erased: &ErasedAccounts,
-    address: &str,
-    was_banned: bool,
-) -> Result<Option<String>, Failure> {
+async fn why_gone(context: &Context, address: &str, past: Past) -> Result<Option<String>, Failure> {
     let account = context.account(address)?;
-    let past = if erased.has(address) {
+    let fate = if past.was_erased {
         "erased"
-    } else if was_banned {
+    } else if past.was_banned {
         "banned from a group's room, and removed"
     } else if account
         .would_inherit(context.storage(), &context.config)
@@ -182,15 +185,16 @@ async fn why_gone(
         return Ok(None);
     };
     Ok(Some(format!(
-        "{address} was {past}; to import this row, first add the account by hand, or give a newcomer another \"User name\""
+        "{address} was {fate}; to import this row, first add the account by hand, or give a newcomer another \"User name\""
     )))
 }
 
-/// Those of the addresses that have no account, each with whether a group's room had banned an earlier one. All are on one host.
+/// Those of the addresses that have no account, each with its past. All are on one host.
 async fn missing(
     context: &Context,
+    erased: &ErasedAccounts,
     addresses: &[&String],
-) -> Result<HashMap<String, bool>, Failure> {
+) -> Result<HashMap<String, Past>, Failure> {
     let mut missing = HashMap::new();
     for page in addresses.chunks(PEOPLE_PER_QUERY) {
         let mut accounts = Vec::new();
@@ -204,10 +208,19 @@ async fn missing(
         let existing = existing.await?;
         accounts.retain(|(_, one)| !existing.contains(&one.localpart));
 
-        let marks = Vec::from_iter(accounts.iter().map(|(_, one)| Mark::Banned(one)));
-        let banned = Mark::are_set(&marks, context.storage()).await?;
-        let addresses = accounts.iter().map(|(address, _)| (*address).clone());
-        missing.extend(addresses.zip(banned));
+        let mut marks = Vec::new();
+        for (_, one) in &accounts {
+            marks.extend([Mark::Banned(one), Mark::Erased(one)]);
+        }
+        let are_set = Mark::are_set(&marks, context.storage()).await?;
+        for ((address, _), pair) in accounts.iter().zip(are_set.as_chunks::<2>().0) {
+            let [was_banned, is_marked] = *pair;
+            let past = Past {
+                was_banned,
+                was_erased: is_marked || erased.has(address),
+            };
+            missing.insert((*address).clone(), past);
+        }
     }
     Ok(missing)
 }

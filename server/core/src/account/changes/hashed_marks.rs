@@ -14,18 +14,19 @@ use super::{Account, Mark};
 const IMPORTED_SALTS_MAX: usize = 16;
 const PAGE_ROWS: u32 = 500;
 const HELD: &str = "held";
+const ERASED: &str = "erased";
 
 /// A [`Mark`] as an export has it. Its name is unknown, so it can be used only together with the salt that has hashed it.
 #[derive(Debug)]
 pub struct HashedMark {
-    /// One of [`HashedMark::KINDS`].
+    /// One of [`HashedMark::KINDS`], or `erased`.
     pub kind: String,
     pub hash: String,
     pub at: Timestamp,
 }
 
 impl HashedMark {
-    /// The marks that refuse something after their account is gone, as their keys name them.
+    /// The marks that refuse something after their account is gone and are all exported, as their keys name them.
     pub const KINDS: [&str; 4] = ["banned", "certificates", HELD, "tokens"];
 
     /// The salts of a host's marks.
@@ -77,27 +78,28 @@ impl HashedMark {
         for jid in Account::privileged_addresses(config) {
             lost.remove(&salted_hash(&salt, jid));
         }
-        let mut after: Option<String> = None;
-        while !lost.is_empty() {
-            let page = storage
-                .account_list(host, after.as_deref(), None, PAGE_ROWS)
-                .await?;
+        without_accounts(storage, host, &[salt], HELD, lost).await
+    }
+
+    /// A host's [`Mark::Erased`], except for names that have an account again, which an import would otherwise skip.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn of_erased_accounts(
+        storage: &dyn Storage,
+        host: &str,
+    ) -> Result<Vec<HashedMark>, Error> {
+        let mut erased = BTreeMap::new();
+        let mut after = String::new();
+        loop {
+            let page = HashedMark::page(storage, host, ERASED, &after, PAGE_ROWS).await?;
             let Some(last) = page.last() else { break };
-            after = Some(last.localpart.clone());
-            for account in &page {
-                lost.remove(&salted_hash(
-                    &salt,
-                    &format!("{}@{host}", account.localpart),
-                ));
-            }
+            after.clone_from(&last.hash);
+            erased.extend(page.into_iter().map(|mark| (mark.hash, mark.at)));
         }
 
-        let mark = |(hash, at)| HashedMark {
-            kind: HELD.to_owned(),
-            hash,
-            at,
-        };
-        Ok(lost.into_iter().map(mark).collect())
+        let salts = HashedMark::salts(storage, host).await?;
+        without_accounts(storage, host, &salts, ERASED, erased).await
     }
 
     /// Makes a host recognise the marks that another server has hashed with this salt.
@@ -131,7 +133,8 @@ impl HashedMark {
     pub async fn store(&self, storage: &dyn Storage, host: &str) -> Result<(), Error> {
         let is_hash =
             self.hash.len() == 32 && self.hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if !is_hash || !HashedMark::KINDS.contains(&self.kind.as_str()) {
+        let is_kind = self.kind == ERASED || HashedMark::KINDS.contains(&self.kind.as_str());
+        if !is_hash || !is_kind {
             return Err(Error::Impossible("the kind or the hash is invalid"));
         }
         let key = account_key(host, &self.kind, &self.hash);
@@ -140,6 +143,37 @@ impl HashedMark {
         }
         Ok(())
     }
+}
+
+/// A mark for each hash in `times` whose name has no account.
+async fn without_accounts(
+    storage: &dyn Storage,
+    host: &str,
+    salts: &[Vec<u8>],
+    kind: &str,
+    mut times: BTreeMap<String, Timestamp>,
+) -> Result<Vec<HashedMark>, Error> {
+    let mut after: Option<String> = None;
+    while !times.is_empty() {
+        let page = storage
+            .account_list(host, after.as_deref(), None, PAGE_ROWS)
+            .await?;
+        let Some(last) = page.last() else { break };
+        after = Some(last.localpart.clone());
+        for account in &page {
+            let jid = format!("{}@{host}", account.localpart);
+            for salt in salts {
+                times.remove(&salted_hash(salt, &jid));
+            }
+        }
+    }
+
+    let mark = |(hash, at)| HashedMark {
+        kind: kind.to_owned(),
+        hash,
+        at,
+    };
+    Ok(times.into_iter().map(mark).collect())
 }
 
 /// The hashes and times of a host's names for which [`Account::was_taken`] is true, except those that have a [`Mark::Held`].

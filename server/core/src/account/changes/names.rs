@@ -41,6 +41,9 @@ pub enum Mark<'a> {
     LoggedOut(&'a Account),
     /// The account was removed while the room of a shared group had banned it. The ban itself is deleted with the account.
     Banned(&'a Account),
+    /// The name was last erased. Unlike the list of erased accounts, this is exported. It only keeps imports from creating the
+    /// account, and never causes an erasure.
+    Erased(&'a Account),
     /// The account was created with the link that a new server prints, which lets it invite others.
     FirstLink(&'a Account),
     /// The configuration has created or adopted the account that was created at this time. It never creates another.
@@ -124,6 +127,7 @@ impl<'a> Mark<'a> {
             | Mark::CertificatesRevoked(account)
             | Mark::LoggedOut(account)
             | Mark::Banned(account)
+            | Mark::Erased(account)
             | Mark::FirstLink(account)
             | Mark::Declared(account) => Some(&account.host),
             Mark::DeclaredRoom { host, .. } => Some(host),
@@ -148,6 +152,7 @@ impl<'a> Mark<'a> {
             Mark::CertificatesRevoked(account) => ("certificates", account),
             Mark::LoggedOut(account) => ("page-logout", account),
             Mark::Banned(account) => ("banned", account),
+            Mark::Erased(account) => ("erased", account),
             Mark::FirstLink(account) => ("first", account),
             Mark::Declared(account) => ("declared", account),
             Mark::DeclaredRoom { host, room } => {
