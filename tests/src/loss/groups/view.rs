@@ -106,8 +106,11 @@ impl View {
         let is_own = codes.contains(&"110");
 
         if stanza.attr("type") == Some("unavailable") {
-            // "You are not in the room" answers each report of a seat, and tells a client that knows it nothing new.
-            if is_own && codes.contains(&"333") && !self.is_inside {
+            // "You are not in the room" answers each report of a seat, and tells a client that knows it nothing new. After the
+            // client has asked to leave, it comes as a departure, but without the id of that request.
+            let answers_report =
+                codes.contains(&"333") || (codes == ["110"] && stanza.attr("id").is_none());
+            if is_own && answers_report && !self.is_inside {
                 return;
             }
             self.event(departure(nick), is_after_crash);
