@@ -14,6 +14,7 @@ pub mod files;
 pub mod health;
 pub mod interrupted_uploads;
 mod old_bookmarks;
+mod old_data;
 mod old_links;
 mod old_listings;
 mod old_retractions;
@@ -33,7 +34,7 @@ use eider_config::{Config, ConfigWatch, Host};
 use eider_core::account::changes::AccountChanges;
 use eider_core::automatic;
 use eider_core::automatic::{Pace, PaceWatch};
-use eider_core::peers::{FeatureLevel, Peers};
+use eider_core::peers::FeatureLevel;
 use eider_storage::{AccountId, Cause, Error, IndexSize, Storage, Timestamp};
 use futures_util::future::BoxFuture;
 use serde_json::json;
@@ -145,7 +146,7 @@ pub fn run(
                 forget_words_if_due(&*storage, &mut next_words_run).await;
                 let is_full_run = next_full_run <= Instant::now();
                 empty_deleted_chats(&*storage, &current, is_full_run).await;
-                correct_old_data(&*storage, &current, peers, upgraded_at).await;
+                old_data::correct(&*storage, &current, peers, upgraded_at).await;
                 if !is_full_run {
                     return clean_frequent(&*storage, allowed.now, &mut cursor).await;
                 }
@@ -234,39 +235,6 @@ async fn forget_words_if_due(storage: &dyn Storage, due: &mut Instant) {
         *due = Instant::now() + WORDS_INTERVAL / 12;
         rows_or_warn("rebuilding the search index", Err(error));
     }
-}
-
-/// Corrects what releases before 0.7.0 have stored.
-async fn correct_old_data(
-    storage: &dyn Storage,
-    config: &Config,
-    peers: &Peers,
-    upgraded_at: Timestamp,
-) {
-    let withdrawn = old_listings::withdraw(storage, config, peers).await;
-    // A member of 0.6.0 may store more of the same.
-    if withdrawn.is_ok() && peers.all_support(FeatureLevel::V0_7) {
-        let corrected = async {
-            // The progress of the retractions also records that the links and bookmarks are done.
-            let is_first = !old_retractions::has_begun(storage).await?;
-            // A second pass would also close the links that were created since the first.
-            if is_first {
-                old_links::close(storage, upgraded_at).await?;
-            }
-            if is_first || rollback::is_recorded(storage).await? {
-                old_bookmarks::make_private(storage).await?;
-                old_retractions::restart(storage).await?;
-                rollback::forget(storage).await?;
-            }
-            old_retractions::apply(storage, config).await
-        };
-        let corrected = corrected.await.map(|()| 0);
-        rows_or_warn(
-            "correcting earlier links, bookmarks and retractions",
-            corrected,
-        );
-    }
-    rows_or_warn("withdrawing earlier listings in the user search", withdrawn);
 }
 
 /// Removes the messages of deleted chats. Only a full run looks for deletions that are not recorded yet.
