@@ -10,10 +10,10 @@ has_nodejs() { tests/install --has node; }
 
 # Prints the rules of tests/first-tier, and one more for each target's expensive tests.
 tier_rules() {
-    awk -v long="$LONG_RUST_TESTS" '
+    awk -v expensive="$EXPENSIVE_RUST_TESTS" '
         /^(#|$)/ { next }
         { print; targets[$1] }
-        END { for (target in targets) print target, "rest", long }' tests/first-tier
+        END { for (target in targets) print target, "rest", expensive }' tests/first-tier
 }
 
 # targets_of GROUP
