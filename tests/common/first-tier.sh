@@ -107,5 +107,6 @@ describe_rest() {
         note "left out: the storage tests on PostgreSQL, and the protocol scripts in a cluster (PostgreSQL 15 or newer was not found)"
     has_nodejs || note "left out: the client library's unit tests (Node.js 26 or newer was not found)"
     note "left out: system tests with a cluster or other programs, real clients, federation, deployments and linters"
-    note "To run all that was left out: tests/run rest. It needs root, and installs packages: see docs/develop/testing.md."
+    note "left out: the tests in tests/expensive"
+    note "To run them: tests/run rest and tests/run expensive. Both need root and install packages: see docs/develop/testing.md."
 }
