@@ -137,6 +137,11 @@ impl Member {
         let deadline = began + grace * 9 / 10;
         let time_for_slots = (grace * 3 / 4).saturating_sub(began.elapsed());
         rebalancer.leave(time_for_slots).await;
+        // With an older view, the drain would take the last batch for stranded, and save sessions that continue elsewhere.
+        if let Some(snapshot) = rebalancer.snapshot() {
+            let followed = self.peers.until(|view| view.revision >= snapshot.revision);
+            let _ = timeout(SHORT_TIMEOUT, followed).await;
+        }
         // If all members stop, the clients have nowhere to go.
         let until_alone = async {
             while !rebalancer.staying().is_empty() {
