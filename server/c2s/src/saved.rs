@@ -89,6 +89,9 @@ pub struct Saved {
     /// Whether its home has recently failed, so that the client may resend messages that were stored but not counted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_unsure: bool,
+    /// Set if it is saved again before its client has returned: see [`Restored::reachable_count`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reachable_count: Option<u32>,
     /// Whether its messages were not being checked for duplicates. A mirror never has this set.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     expects_no_resends: bool,
@@ -188,6 +191,9 @@ pub struct Restored {
     pub left: Vec<(i64, bool)>,
     /// The debts that its account had acknowledged, if it is restored from a mirror.
     pub mirrored: Option<Acknowledged>,
+    /// The highest count of stanzas that its client can have received from this copy. A client that reports more has continued
+    /// with a newer one, for example because a failed home went on without its mirror.
+    pub reachable_count: u32,
     /// Set if its home has recently failed.
     pub orphaned: Option<Orphaned>,
     /// Whether the previous process knew that the client has nothing to resend.
@@ -199,9 +205,6 @@ pub struct Restored {
 /// The state of a session whose home has failed. It is needed when the client resumes.
 #[derive(Debug, Clone, Copy)]
 pub struct Orphaned {
-    /// The count of stanzas sent, as restored. A client that reports a higher count has received stanzas that the mirror lacks,
-    /// because the failed home continued without its mirror.
-    pub sent: u32,
     /// Whether the failed home held presence back for the client.
     pub has_missed: bool,
 }
@@ -264,6 +267,7 @@ impl Saved {
             departures: handle.with_departures(|departures| departures.clone()),
             mirrored: None,
             is_unsure: false,
+            reachable_count: None,
             expects_no_resends: false,
             has_missed: false,
             hibernation: Hibernation::of(handle),
@@ -301,6 +305,12 @@ impl Saved {
     pub fn parse(json: &[u8]) -> Option<Saved> {
         let saved: Saved = serde_json::from_slice(json).ok()?;
         (saved.version <= VERSION).then_some(saved)
+    }
+
+    /// Orders the copies of one full JID: by the start of their session, and then by how far it had got.
+    pub fn recency(&self) -> impl Ord + use<> {
+        let sent = self.acknowledged as usize + self.queue.len();
+        (self.since_micros, sent, self.handled)
     }
 
     /// How long the session can wait for its client from now on.
@@ -344,9 +354,10 @@ pub fn restore(
     let mut sm = StreamManagement::restored(id, resume, state.handled, state.acknowledged, queue);
     sm.restored_acknowledged_to = state.acknowledged_to.map(Timestamp);
     let mechanism = Mechanism::from_name(&state.mechanism)?;
-    let (sent, has_missed) = (sm.sent, state.has_missed);
+    let has_missed = state.has_missed;
     Some(Restored {
-        orphaned: state.is_unsure.then_some(Orphaned { sent, has_missed }),
+        reachable_count: state.reachable_count.unwrap_or(sm.sent),
+        orphaned: state.is_unsure.then_some(Orphaned { has_missed }),
         handle,
         sm,
         mechanism,
@@ -473,6 +484,21 @@ mod tests {
 
         *handle.resends.lock() = DuplicateCheck::for_repeated_request(&handle.bare, Timestamp(0));
         assert!(!expects_no_resends(whole()));
+    }
+
+    #[test]
+    fn stanzas_that_are_queued_after_a_restore_stay_unreachable_in_the_next_one() {
+        let saved = |more: &str| {
+            let json = format!(
+                r#"{{"version":3,"jid":"a@h/1","mechanism":"PLAIN","since_micros":2,"resume_seconds":3,"handled":4,
+                "acknowledged":5,"presence":null,"carbons":false,"interested":false,"blocking_interest":false,"directed":[],
+                "queue":[{{"stanza":"<message/>","debt":null,"copy":true}}]{more}}}"#
+            );
+            let saved = Saved::parse(json.as_bytes()).expect("it is parsed");
+            restore("id", None, saved, 1_000).expect("it is read")
+        };
+        assert_eq!(saved("").reachable_count, 6);
+        assert_eq!(saved(r#","reachable_count":5"#).reachable_count, 5);
     }
 
     /// Mirrors and moving sessions are sent in this form to other members, which may run another version.

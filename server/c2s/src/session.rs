@@ -131,6 +131,8 @@ pub struct Session {
     mirrored: Option<Box<mirror::Mirrored>>,
     /// Set if the session was restored from its mirror after a failover, until the client resumes.
     orphaned: Option<Orphaned>,
+    /// [`Restored::reachable_count`], until the client returns.
+    reachable_count: Option<u32>,
     /// Tracks whether the session has missed stanzas, which rules out a resumption.
     gaps: gaps::Gaps,
     /// Set while the session is disconnected and its device has push notifications.
@@ -206,6 +208,7 @@ impl Session {
         session.was_taking_messages = session.handle.takes_messages();
         session.sm = Some(Box::new(restored.sm));
         session.orphaned = restored.orphaned;
+        session.reachable_count = Some(restored.reachable_count);
         session.prior_wait = restored.waited;
         // Push notifications need to know how far the client has acknowledged.
         session.note_progress();
@@ -295,6 +298,7 @@ impl Session {
             pending_move: None,
             mirrored: None,
             orphaned: None,
+            reachable_count: None,
             gaps: gaps::Gaps::default(),
             wake_reasons: None,
             detached_at: Some(now),

@@ -325,8 +325,8 @@ impl Member {
         };
         let (progress, lost) = self.retry(read).await?;
 
-        // The saved sessions come first, because they are newer than any copies. If a shutdown ends the attempts, those that were
-        // taken so far are still restored, because the database no longer has them.
+        // The saved sessions come first, because they are more complete than copies with the same counters. If a shutdown ends
+        // the attempts, those that were taken so far are still restored, because the database no longer has them.
         let mut arrivals = Vec::new();
         let is_in_slots = |name: &str| self.is_in(slots, name);
         if !inheritance.is_complete {

@@ -1,6 +1,7 @@
 //! Restores sessions in their next process: from the database after a restart, and in a cluster from the copies that their last
 //! home has sent, whether it has moved them or failed.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -107,8 +108,8 @@ pub(crate) fn with_progress(
     sessions.into_iter().filter_map(arrival).collect()
 }
 
-/// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Of two with the same full JID, the earlier in the
-/// list wins. Returns the number that have not expired.
+/// Starts the sessions, so that their clients can resume them (XEP-0198 §5). Of two with the same full JID, the more recent
+/// wins, or else the earlier in the list. Returns the number that have not expired.
 pub(crate) fn restore(parts: &Arc<SessionParts>, mut arrivals: Vec<Arrival>) -> usize {
     let limit = parts.config.borrow().limits.session_queue_bytes as usize;
     let unexpired = arrivals.iter().filter(|one| !one.is_expired).count();
@@ -119,8 +120,8 @@ pub(crate) fn restore(parts: &Arc<SessionParts>, mut arrivals: Vec<Arrival>) -> 
         return 0;
     }
 
-    // A row that an earlier move has left in the database must not displace a live session.
-    arrivals.sort_by_key(|arrival| arrival.is_expired);
+    // A member that stops in the middle of a move saves sessions that may have continued elsewhere.
+    arrivals.sort_by_key(|one| (one.is_expired, Reverse(one.session.saved.recency())));
     let mut sessions = Vec::new();
     let mut acknowledged = HashMap::<Option<AccountId>, Acknowledged>::new();
     let mut may_be_owed = HashSet::new();

@@ -8,7 +8,7 @@ use tokio::task::block_in_place;
 
 use super::command;
 use super::following::{EDGE, HOME, bystander, forwarded, start};
-use super::homes::{expect_chats, resume_session, send_chats};
+use super::homes::{expect_chats, resume_session, send_chats, until_taken_over};
 use crate::waiting::until;
 
 const NO_MOVES: &str = "no slots move until the database answers again";
@@ -113,6 +113,44 @@ async fn sessions_outlast_a_stop_of_all_members_in_the_middle_of_a_move() -> Res
     for (user, client) in users.iter().zip(&clients) {
         resume_session(&cluster.members[EDGE], user, client).await?;
     }
+    Ok(())
+}
+
+/// A stop in the middle of a move can leave such rows. One session has a mirror when its home fails, and the other has ended.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_outdated_saved_session_is_not_resumed() -> Result<()> {
+    let (cluster, users) = start(2).await?;
+    let mirrored = forwarded(&cluster, &users[0], Transport::Starttls, true).await?;
+    let ended = forwarded(&cluster, &users[1], Transport::Starttls, true).await?;
+    let database = cluster.dsn.rsplit('/').next().context("no database")?;
+    let sql = |sql| block_in_place(|| cluster.database.sql(database, sql));
+
+    cluster.members.iter().try_for_each(send_sigterm)?;
+    for member in &cluster.members {
+        block_in_place(|| member.await_exit())?;
+    }
+    sql("CREATE SCHEMA aside; CREATE TABLE aside.sessions AS SELECT * FROM saved_session")?;
+    ensure!(sql("SELECT count(*) FROM aside.sessions")? == "2");
+    block_in_place(|| cluster.run(&[0, 1, 2]).and(cluster.await_balanced()))?;
+    block_in_place(|| cluster.wait_until_fault_tolerant())?;
+
+    let edge = &cluster.members[EDGE];
+    let (mut mirrored, _) = resume_session(edge, &users[0], &mirrored).await?;
+    let (mut ended, _) = resume_session(edge, &users[1], &ended).await?;
+    mirrored.barrier().await?;
+    mirrored.cut();
+    ended.barrier().await?;
+    ended.close().await?;
+
+    sql("INSERT INTO saved_session SELECT * FROM aside.sessions")?;
+    cluster.members[HOME].kill();
+    for user in &users {
+        until_taken_over(&cluster, &format!("{user}@localhost")).await?;
+    }
+    resume_session(edge, &users[0], &mirrored).await?;
+    let refusal = resume_session(edge, &users[1], &ended).await.err();
+    let refusal = refusal.context("the ended session is resumed")?;
+    ensure!(refusal.to_string().contains("<failed"), "{refusal}");
     Ok(())
 }
 

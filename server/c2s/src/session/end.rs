@@ -318,7 +318,8 @@ impl Session {
         let (sent, left) = (sent.unwrap_or_default(), left.unwrap_or_default());
         // If the previous home failed recently, the client may still resend messages, which the restored session must know.
         let orphaned = self.recent_failover();
-        let saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
+        let mut saved = Saved::whole(&self.handle, sm, mechanism, sent, left, orphaned);
+        saved.reachable_count = self.reachable_count;
         Some((sm.id.clone()?, saved))
     }
 

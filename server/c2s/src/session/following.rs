@@ -85,7 +85,7 @@ impl Session {
     /// if the old home fails before its successor has the last copy.
     pub(super) fn is_behind(&self, moved: &MovedSession) -> bool {
         let counts = self.sm.as_deref().zip(moved.continuation.as_deref());
-        self.has_passed_mirror(moved.sent)
+        self.has_passed_copy(moved.sent)
             || counts
                 .is_some_and(|(sm, known)| sm.handled.wrapping_sub(known.handled).cast_signed() < 0)
     }

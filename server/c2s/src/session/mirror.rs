@@ -6,7 +6,7 @@
 //!
 //! The session waits only for a successor that has been answering promptly (`Successor::Prompt`). A `Slow` one gets the updates,
 //! but is not waited for, and an `Unreached` one gets nothing. The mirror can then fall behind the client, and
-//! `has_passed_mirror` detects that after a failover.
+//! `has_passed_copy` detects that after a failover.
 //!
 //! An update usually carries only the counters and the newly sent stanzas. The rarely changing *state* (presence, flags and
 //! joined rooms) is added when the version of the session's handle has changed. A *whole* update replaces the entire mirror.
@@ -63,13 +63,6 @@ impl Session {
         }
     }
 
-    /// Whether a client that resumes with the count `h` has received stanzas that the mirror did not have. Its resumption must
-    /// then fail. The counters wrap around, so their difference is compared as a signed number.
-    pub(super) fn has_passed_mirror(&self, h: u32) -> bool {
-        self.orphaned
-            .is_some_and(|orphaned| h.wrapping_sub(orphaned.sent).cast_signed() > 0)
-    }
-
     /// Called when the client resumes. After a failover, it starts duplicate detection, because the client resends messages that
     /// were stored but not counted. It also sends the presence that the failed home held back.
     pub(super) fn recover_after_failover(&mut self, id: &str) {
@@ -109,10 +102,7 @@ impl Session {
         let mut check = self.handle.resends.lock();
         check.forget_if_over(Instant::now());
         let expects_resends = own.is_some_and(|own| check.failed().contains(&own));
-        let resumed = Orphaned {
-            sent: sm.sent,
-            has_missed: false,
-        };
+        let resumed = Orphaned { has_missed: false };
         self.orphaned.or(expects_resends.then_some(resumed))
     }
 

@@ -7,9 +7,9 @@
 //! moved from another cluster member or that member failed (`following.rs`). It waits in `pending_resume` until the session has
 //! handled the stanzas that it has already read.
 //!
-//! A resumption promises the client that nothing was lost, so the session ends instead in two cases. First, after a failover the
-//! session is restored from its mirror, which may lack the latest stanzas, and the client's `h` may show that it has
-//! received such stanzas. Second, the session may have a gap.
+//! A resumption promises the client that nothing was lost, so the session ends instead in two cases. First, the client's `h`
+//! may show that it has received stanzas which the restored copy of the session lacks, as a mirror can after a failover.
+//! Second, the session may have a gap.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, UNIX_EPOCH};
@@ -75,9 +75,9 @@ impl Session {
         self.end_hibernation();
         match *resume {
             // In these two cases the stream is put back, so that `finish` tells it that the resumption failed.
-            (_, Resume::Asked { h, .. }) if self.has_passed_mirror(h) => {
+            (_, Resume::Asked { h, .. }) if self.has_passed_copy(h) => {
                 self.pending_resume = Some(resume);
-                return Progress::End(SessionEnd::Lost("mirror behind its client"));
+                return Progress::End(SessionEnd::Lost("restored behind its client"));
             }
             (_, Resume::Asked { .. }) if self.handle.mailbox.gap().is_some() => {
                 self.pending_resume = Some(resume);
@@ -101,6 +101,13 @@ impl Session {
             (stream, Resume::Carried(transfer)) => _ = self.take_carried(stream, transfer),
         }
         Progress::Some
+    }
+
+    /// Whether a client with the count `h` has received stanzas that the restored copy of its session did not have. The counters
+    /// wrap around, so their difference is compared as a signed number.
+    pub(super) fn has_passed_copy(&self, h: u32) -> bool {
+        self.reachable_count
+            .is_some_and(|reachable| h.wrapping_sub(reachable).cast_signed() > 0)
     }
 
     /// Resumes the session on `stream`: applies the client's count `h`, sends `<resumed/>`, and resends the unacknowledged
@@ -167,6 +174,7 @@ impl Session {
 
     /// Attaches a new stream to the session with this resumption id, and ends its waiting state.
     pub(super) fn reattach(&mut self, mut stream: ClientStream, id: &str) {
+        self.reachable_count = None;
         self.recover_after_failover(id);
         let peer = Some(stream.peer.ip());
         if self.handle.peer() != peer {
