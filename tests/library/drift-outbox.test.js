@@ -251,6 +251,20 @@ test("a failed message keeps its place and its state, and the list shows it", as
   assert.deepEqual([world.row(BERT).latest.text, world.row(BERT).unsentState], ["after", "failed"]);
 });
 
+test("a ZIP file with a photo is uploaded only after the user has agreed", async (t) => {
+  const world = await new World(t).start();
+  const zip = `PK\x01\x02${"\0".repeat(24)}\x05${"\0".repeat(17)}a.nef`;
+  await world.clock.wait(world.with(BERT).send({ file: new File([zip], "holiday.zip") }));
+  await world.clock.pass(1000);
+  for (const options of [undefined, { keepsMetadata: true }]) {
+    const [message] = world.shown(BERT);
+    assert.deepEqual([message.error?.code, world.files.stored.size], ["cannot-remove-location", 0]);
+    await world.clock.wait(world.with(BERT).retry(message, options));
+    await world.clock.pass(1000);
+  }
+  assert.deepEqual([world.texts(BERT), [...world.files.stored.values()]], [["holiday.zip"], [zip]]);
+});
+
 test("a deletion waits for the forward's copy, shows that, and holds up no text", async (t) => {
   const world = await new World(t).start();
   await world.send(BERT, photo("car"));

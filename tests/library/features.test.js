@@ -400,6 +400,7 @@ describe("the API", { concurrency: 3 }, () => {
       ["damaged.mp4", "\0\0\0\xffftypMantua"],
       ["unknown.avi", "RIFF....AVI Mantua"],
       ["located.pdf", "%PDF-1.7 <photoshop:City>Mantua"],
+      ["holiday.7z", "7z"],
     ]) {
       const risky = { file: new File([bytesOf(content)], name) };
       const sending = anna.with(bert).send(risky, { waitUntilStored: true });
@@ -408,7 +409,6 @@ describe("the API", { concurrency: 3 }, () => {
     }
 
     await anna.with(bert).forward(await anna.sees(bert, "located.pdf"), { waitUntilStored: true });
-    assert.equal(String(await received("archive", { file: new File(["7z"], "a.7z") })), "7z");
 
     await anna.chat.people.setProfile({ picture: file });
     assert.match(anna.sent.join(), new RegExp(`<BINVAL>${plain.toString("base64")}<`));

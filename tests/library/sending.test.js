@@ -273,12 +273,41 @@ test("a location is found in any file, also between two reads", async () => {
     assert(!(await statesLocation(fileOf(text))), text);
 });
 
-test("an archive may contain photos unless its list of files shows otherwise", async () => {
-  const zip = (name) =>
-    fileOf(`PK\x03\x04dataPK\x01\x02${"\0".repeat(42)}${name}PK\x05\x06`, "a.zip");
-  assert(await mayContainPhotos(zip("word/media/IMG_1.JPEG")));
-  assert(await mayContainPhotos(fileOf("7z", "holiday.7z")));
-  assert(!(await mayContainPhotos(zip("notes.txt"))));
+describe("an archive", () => {
+  const entry = (name) => {
+    const length = String.fromCharCode(name.length % 256, name.length >> 8);
+    return `PK\x01\x02${"\0".repeat(24)}${length}${"\0".repeat(16)}${name}UT`;
+  };
+  const zip = (...names) => `PK\x03\x04data${names.map(entry).join("")}PK\x05\x06`;
+
+  test("may contain photos if it lists a photo, a video or an archive", async () => {
+    const photos = "JPEG heic dng NEF cr2 CR3 arw raf orf rw2 tif tiff avif webp jxl";
+    for (const ending of `${photos} mov mp4 m4v 3gp avi mkv webm MTS zip 7z`.split(" "))
+      assert(await mayContainPhotos(fileOf(zip("notes.txt", `media/1.${ending}`))), ending);
+    for (const length of [130, 300])
+      assert(await mayContainPhotos(fileOf(zip(`${"x".repeat(length)}.jpg`))));
+  });
+
+  test("may contain photos if its list is unreadable", async () => {
+    assert(await mayContainPhotos(fileOf("7z", "holiday.7z")));
+  });
+
+  test("is harmless with drawings, a preview, and names that only resemble a photo's", async () => {
+    const names = [
+      "media/1.png",
+      "docProps/thumbnail.jpeg",
+      "image/a.txt",
+      "a.movies",
+      "a.jpg.txt",
+    ];
+    for (const name of names) assert(!(await mayContainPhotos(fileOf(zip(name)))), name);
+  });
+
+  test("is read without the methods that a Blob lacks in React Native", async (t) => {
+    const large = zip("a.jpg").replace("data", "x".repeat(4_000_000));
+    t.mock.method(Blob.prototype, "arrayBuffer", () => assert.fail());
+    for (const body of [fileOf(large), bytesOf(large)]) assert(await mayContainPhotos(body));
+  });
 });
 
 describe("a share", () => {

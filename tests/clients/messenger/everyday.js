@@ -149,6 +149,15 @@ export async function useEveryDay({ bert, carla, app, call, idOf }) {
     await isGone(carla, ".chat-unsent");
   });
 
+  await step("an archive that may reveal a location can be sent anyway", async () => {
+    writeFileSync(`${env.HOME}/holiday.7z`, "7z");
+    await (await carla.$(".chat-composer [type=file]")).uploadFile(`${env.HOME}/holiday.7z`);
+    await shows(carla, ".chat-failure button", "Send anyway");
+    await click(carla, ".chat-failure button");
+    await shows(bert, ".chat-message a", "holiday.7z");
+    await isGone(carla, ".chat-unsent");
+  });
+
   await step("a chat's deletion asks first, and never takes an unseen message", async () => {
     await carla.type(DRAFT, "Another draft");
     await setOffline(carla, true);

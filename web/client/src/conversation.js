@@ -222,8 +222,8 @@ export class Conversation {
         });
     }
 
-    /** @param {api.Message} message */
-    async retry(message) {
+    /** @param {api.Message} message @param {Pick<api.SendOptions, 'keepsMetadata'>} options */
+    async retry(message, options = {}) {
         const { key, state, ids, text } = message;
         if (state === 'failed' && ids.stanza) {
             // A remote server has refused it after it was stored here, so this is a new message.
@@ -233,7 +233,7 @@ export class Conversation {
             await this.#parts.outbox.discard(this.address, key);
             await this.#queue(withText(message, edits.at(-1)?.text ?? text));
         } else {
-            await this.#parts.outbox.retry(this.address, key);
+            await this.#parts.outbox.retry(this.address, key, options.keepsMetadata);
         }
     }
 

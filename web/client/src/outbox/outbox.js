@@ -270,8 +270,9 @@ export class Outbox {
      * Moves a message's failed entries to the end of the queue.
      * @param {string} to
      * @param {string} key
+     * @param {boolean} [keepsMetadata]
      */
-    async retry(to, key) {
+    async retry(to, key, keepsMetadata) {
         await this.entries.update((entries) => {
             const captionOf = entries.find((entry) => shownAt(entry) === key)?.captionOf;
             const file = entries.find(({ id }) => id === captionOf);
@@ -282,6 +283,7 @@ export class Outbox {
                 ...entry,
                 failure: undefined,
                 attempt: undefined,
+                keepsMetadata: keepsMetadata || entry.keepsMetadata,
                 tab: this.#storage.tab,
             }));
             return [...entries.filter((entry) => !failed.includes(entry)), ...again];

@@ -4,7 +4,7 @@ import { xml } from '../../vendor/xmpp.js';
 import { assertCipher } from '../cipher.js';
 import { ChatError, ignoreRefusal, isPermanent, logUnexpected } from '../errors.js';
 import { isEncryptedUrl, webUrlOf } from '../messages/files.js';
-import { statesLocation } from '../metadata/documents.js';
+import { mayContainPhotos, statesLocation } from '../metadata/documents.js';
 import { bytesOf, isPhoto, withoutLocation } from '../metadata/location.js';
 import { cannotRemove } from '../metadata/signs.js';
 import { domainOf } from '../protocol/address.js';
@@ -79,7 +79,8 @@ async function cleaned(original, { file, isForwarded }) {
 
     // React Native can neither make nor read the Blob.
     const search = async () => statesLocation(new Blob([body]));
-    if (await search().catch(() => false)) throw cannotRemove('file');
+    if ((await mayContainPhotos(body, file?.name)) || (await search().catch(() => false)))
+        throw cannotRemove('file');
     return body;
 }
 

@@ -181,12 +181,16 @@ function Failure({ message }: { message: Message }) {
   // In other states, the message has arrived, and its edit, reaction or deletion has failed.
   const isUnsent = state === "failed" || state === "unconfirmed";
   const [, label] = TICKS[state];
+  // The error warns that the file may reveal a location, so the user can decide.
+  const keepsMetadata = error?.code === "cannot-remove-location";
   return (
     <div className="chat-failure">
       <small role="alert">
         {isUnsent ? label : "Not changed"}: {error?.message}
       </small>
-      <button onClick={() => attempt(conversation.retry(message))}>Retry</button>
+      <button onClick={() => attempt(conversation.retry(message, { keepsMetadata }))}>
+        {keepsMetadata ? "Send anyway" : "Retry"}
+      </button>
       <button onClick={() => setAsksToDiscard(true)}>Discard</button>
       {asksToDiscard && (
         <Confirm
