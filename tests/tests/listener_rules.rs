@@ -4,13 +4,14 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result, ensure};
 use eider_tests::harness::{Cluster, Kind, PROXY, Server};
-use eider_tests::scripts::client::TIMEOUT;
+use eider_tests::scripts::client::{Client, TIMEOUT, Transport};
 use eider_tests::scripts::run::PASSWORD;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 
 use crate::commands::{logged, refused, run};
+use crate::device_passwords::ends;
 use crate::file_proxy::User;
 use crate::web::web_reply;
 
@@ -92,6 +93,24 @@ async fn configure(servers: &[&Server], config: &str) -> Result<()> {
     Ok(())
 }
 
+/// In a cluster, all but one of the members forward the streams to the account's home.
+async fn a_reload_closes_web_sessions(servers: &[&Server]) -> Result<()> {
+    let anna = ("anna", PASSWORD);
+    let mut native = Client::log_in(Transport::Starttls, servers[0], anna, "native").await?;
+    let mut browsers = Vec::new();
+    for (number, server) in servers.iter().enumerate() {
+        let resource = format!("browser{number}");
+        browsers.push(Client::log_in(Transport::WebSocket, server, anna, &resource).await?);
+    }
+
+    let rule = "[[access.rules]]\nactions = ['connect']\nlisteners = ['web']\nallow = false";
+    configure(servers, rule).await?;
+    for browser in &mut browsers {
+        ensure!(ends(browser).await? == "not-authorized");
+    }
+    native.barrier().await
+}
+
 async fn each_kind_alone(servers: &[&Server]) -> Result<()> {
     servers[0]
         .add_accounts(&["anna".to_owned()], PASSWORD)
@@ -117,7 +136,7 @@ async fn each_kind_alone(servers: &[&Server]) -> Result<()> {
             }
         }
     }
-    Ok(())
+    a_reload_closes_web_sessions(servers).await
 }
 
 async fn behind_proxies(server: &Server) -> Result<()> {

@@ -208,10 +208,19 @@ pub fn client_stream(authenticated: Authenticated) -> ClientStream {
         buffered,
         context,
         peer,
+        is_on_web_listener,
         meter,
         ..
     } = authenticated;
-    ClientStream::new(transport, framer, buffered, context, peer, meter)
+    ClientStream::new(
+        transport,
+        framer,
+        buffered,
+        context,
+        peer,
+        is_on_web_listener,
+        meter,
+    )
 }
 
 /// Redirects the client to `address` with the stream error `see-other-host` (RFC 6120 §4.9.3.19), and closes the stream.

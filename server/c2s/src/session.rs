@@ -250,12 +250,15 @@ impl Session {
     }
 
     /// Whether an access rule would refuse this session's connection or login now. Without a known address, the next resumption
-    /// decides.
+    /// decides. The rules for web listeners need a stream, because the client can resume on any listener.
     fn is_login_denied(&self) -> bool {
         let subject = self.identity.subject(self.handle.peer());
         let policy = &self.parts.policy;
+        let stream = self.stream.as_ref();
+        let is_on_web_listener = stream.is_some_and(|stream| stream.is_on_web_listener);
         subject.address.is_some_and(|address| {
             policy.denial(ListenerKind::C2s, address).is_some()
+                || (is_on_web_listener && policy.denial(ListenerKind::Web, address).is_some())
                 || !policy.allows(Action::Login, &subject)
         })
     }

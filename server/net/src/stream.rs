@@ -113,6 +113,8 @@ pub struct Authenticated {
     pub login_basis: LoginBasis,
     /// The client's address, also behind a proxy.
     pub peer: SocketAddr,
+    /// Whether a web listener accepted the connection, so that its access rules apply too.
+    pub is_on_web_listener: bool,
     /// The deadline for binding a resource or resuming a session.
     pub deadline: Instant,
     /// The id of the stream.

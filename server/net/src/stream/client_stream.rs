@@ -89,6 +89,8 @@ pub struct ClientStream {
     pub context: StreamContext,
     /// The client's address.
     pub peer: SocketAddr,
+    /// Whether a web listener accepted the connection, so that its access rules apply too.
+    pub is_on_web_listener: bool,
     /// The socket was found empty during this poll of the session, so it need not be read again until the session is woken.
     pub read_later: bool,
     /// When anything was last read.
@@ -105,6 +107,7 @@ impl ClientStream {
         buffered: BytesMut,
         context: StreamContext,
         peer: SocketAddr,
+        is_on_web_listener: bool,
         meter: Meter,
     ) -> ClientStream {
         ClientStream {
@@ -118,6 +121,7 @@ impl ClientStream {
             is_closed: false,
             context,
             peer,
+            is_on_web_listener,
             meter: Box::new(meter),
             uncharged_stanzas: 0,
             following: None,
@@ -146,6 +150,7 @@ impl ClientStream {
             login: None,
             login_basis: LoginBasis::default(),
             peer: self.peer,
+            is_on_web_listener: self.is_on_web_listener,
             deadline: deadline.into_std(),
             stream_id: String::new(),
             tls: TlsInfo::of_handover(version, suite),

@@ -41,6 +41,8 @@ pub struct ForwardedStream {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fingerprint: Option<i64>,
     peer: SocketAddr,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_on_web_listener: bool,
     /// The time left to bind or resume.
     left_ms: u64,
     stream_id: String,
@@ -187,6 +189,7 @@ impl Authenticated {
             anonymous: self.identity.anonymous,
             fingerprint: self.login.as_ref().map(password_fingerprint),
             peer: self.peer,
+            is_on_web_listener: self.is_on_web_listener,
             left_ms: left.as_millis() as u64,
             stream_id: self.stream_id,
             tls_version: self.tls.version.into(),
@@ -236,6 +239,7 @@ impl Authenticated {
                 login_basis: basis,
                 login,
                 peer: state.peer,
+                is_on_web_listener: state.is_on_web_listener,
                 deadline: Instant::now() + Duration::from_millis(state.left_ms),
                 tls: state.tls(),
                 context: state.context(),

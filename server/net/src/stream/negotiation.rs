@@ -180,6 +180,8 @@ pub(super) struct Negotiation<'a> {
     pub tls: Option<TlsInfo>,
     /// Whether the client uses WebSocket or BOSH.
     pub is_web: bool,
+    /// Unlike `is_web`, this includes direct TLS on the port of a web listener.
+    is_on_web_listener: bool,
     /// The context from the current stream header.
     pub context: StreamContext,
     /// The mechanisms that were tried on this connection.
@@ -219,6 +221,7 @@ impl<'a> Negotiation<'a> {
         // WebSocket and BOSH get no channel binding by default, because browsers cannot use it.
         let is_web = matches!(accepted.start, Start::Secured(Secured::Carried(_), ..));
         let allows_channel_binding = !is_web || config.login.websocket_channel_binding;
+        let is_on_web_listener = matches!(accepted.start, Start::Secured(..));
 
         let mut tls = None;
         let mut bindings = ChannelBindings::default();
@@ -242,6 +245,7 @@ impl<'a> Negotiation<'a> {
             bindings,
             tls,
             is_web,
+            is_on_web_listener,
             context: StreamContext::default(),
             stream_attempts: StreamAttempts::default(),
             attempt: None,
@@ -563,6 +567,7 @@ impl<'a> Negotiation<'a> {
             login,
             login_basis: basis,
             peer: self.peer,
+            is_on_web_listener: self.is_on_web_listener,
             deadline,
             stream_id: self.stream_id,
             tls: self.tls?,
