@@ -180,10 +180,11 @@ export function showMessageMenu(event, message, caption, viewed) {
     );
 }
 
-/** Adds to `hint` that administrators keep the text, if they do. @param {string} hint @param {Message} message */
+/** Adds to `hint` who may keep the text. @param {string} hint @param {Message} message */
 export function deletionHint(hint, { conversation }) {
     const isKept = summaryOf(conversation).isGroup
         ? mayKeepGroup(conversation)
         : mayKeepDeleted([client().address, conversation]);
-    return isKept ? `${hint} ${texts.keptForAdmins}` : hint;
+    const forAll = `${hint} ${texts.keptByApps}`;
+    return isKept ? `${forAll} ${texts.keptForAdmins}` : forAll;
 }

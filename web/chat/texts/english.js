@@ -336,6 +336,7 @@ export const ENGLISH = {
     deleteCaptionHint: 'The caption will be deleted, and the file stays.',
     deleteFileHint: 'The caption and the file are one message, so both will be deleted.',
     deleteHint: 'The others will see that a message was deleted. They may have read it already.',
+    keptByApps: 'Some apps may keep the text.',
     keptForAdmins: 'This server keeps a copy that its administrators may read.',
     select: 'Select',
     selectMessage: 'Message: {name}',
