@@ -47,7 +47,8 @@ pub struct Message {
     pub wakes: Vec<Wake>,
     /// The events for hooks. They are committed with the message if that is stored.
     pub events: Vec<HookEvent>,
-    /// The notification for the sender when it is delivered or stored, if the sender requested one (XEP-0079).
+    /// The reply for the sender once it is delivered or stored: a requested notification (XEP-0079), or the error for a refused
+    /// retraction.
     pub notification: Option<Stanza>,
     /// Set if the sender is on another cluster member, which waits for the confirmation that the message was stored or delivered.
     pub receipt: Option<Receipt>,

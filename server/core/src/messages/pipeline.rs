@@ -179,9 +179,9 @@ impl Pipeline {
             return self.retraction(host, outgoing, recipient, stanza);
         }
         if is_outbound_retraction(outgoing.config, from, to, &stanza)
-            && self.is_stopped_by_sender(outgoing)
+            && self.is_separated(outgoing)
         {
-            return self.only_sender_side(outgoing, stanza);
+            return self.refuse_retraction(outgoing, stanza);
         }
 
         // A message can carry its own delivery rules (AMP, XEP-0079), for example "drop me instead of storing me offline". They

@@ -3,21 +3,28 @@
 //! Such a retraction is *exempt* from lists, contact policies, barriers and the offline limit. It loses all other content, and
 //! is delivered only if it removes a text from the recipient's archive, so at most once for each message. Otherwise only the
 //! sender's side is stored. The sender gets no error in either case, so she cannot tell a block from a removed account.
+//!
+//! A retraction for a remote address passes only its sender's own lists. Her contact policy and the barriers refuse it, because
+//! only the remote server could tell whether it removes a text there, and its id could carry a new one.
 
 use std::sync::Arc;
 
+use eider_base::errors::separated;
 use eider_config::{Config, Host};
 use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::privacy::Traffic;
 use eider_xmpp::payload::retraction;
-use eider_xmpp::stanza::{Kind, MessageType, Stanza};
+use eider_xmpp::stanza::{Kind, MessageType, Stanza, error_reply};
 
 use super::outgoing::Outgoing;
+use super::privacy::sender_reason;
 use super::{Next, Pipeline, Sides};
 use crate::account::cache::{CachedAccount, Counted, MaybeAccount};
 use crate::account::reach::{PrivacyList, Refusal};
 use crate::destination::Destination;
+use crate::messages::message::Message;
+use crate::messages::refusals::Reason;
 
 /// Whether a stanza is a user's retraction for a local account.
 pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
@@ -26,13 +33,12 @@ pub fn may_be_exempt(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> 
 }
 
 /// Whether a stanza is a retraction that its sender's own rules must not refuse, because it removes at least her copy.
-/// `Pipeline::is_stopped_by_sender` applies those rules later.
+/// The pipeline applies those rules later.
 pub fn defers_sender_rules(config: &Config, from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
     may_be_exempt(config, from, to, stanza) || is_outbound_retraction(config, from, to, stanza)
 }
 
-/// Whether a stanza is a local user's retraction for a remote address. If her own rules stop it, it still removes her copy.
-/// It is not sent, because only the remote server could tell whether it removes a text there.
+/// Whether a stanza is a local user's retraction for a remote address.
 pub(super) fn is_outbound_retraction(
     config: &Config,
     from: &Jid,
@@ -103,11 +109,31 @@ impl Pipeline {
     }
 
     /// Whether the sender's own rules stop her messages. Her block list does not count, because it protects only her.
-    pub(super) fn is_stopped_by_sender(&self, out: &Outgoing<'_>) -> bool {
+    fn is_stopped_by_sender(&self, out: &Outgoing<'_>) -> bool {
         let list = PrivacyList::At(&self.sessions, out.from, Traffic::Other);
         let refusal = out.sender.and_then(|own| own.check(out.to, list).err());
         refusal.is_some_and(|refusal| refusal != Refusal::BlockList)
             || self.cache.barriers.separates(out.from, out.to)
+    }
+
+    /// Whether the sender's contact policy or a barrier excludes the recipient. Unlike her lists, an administrator sets those.
+    pub(super) fn is_separated(&self, out: &Outgoing<'_>) -> bool {
+        let verdict = out.sender.map(|own| own.check(out.to, PrivacyList::Skip));
+        verdict == Some(Err(Refusal::ContactPolicy))
+            || self.cache.barriers.separates(out.from, out.to)
+    }
+
+    /// Removes the sender's copy, and tells her that the recipient keeps his. The retraction itself is not stored, so that her
+    /// app does not take it for sent, and can send it again later.
+    pub(super) fn refuse_retraction(&self, out: &Outgoing<'_>, stanza: Stanza) -> Next {
+        let (error, refusals) = (separated(), &self.cache.refusals);
+        let why = Reason::Sender(sender_reason(&error));
+        refusals.record(out.from.bare_str(), &stanza, Some(&error), why);
+
+        Next::Deliver(Message {
+            notification: error_reply(&stanza, &error),
+            ..Message::new(stanza, out.from.clone(), out.to.clone())
+        })
     }
 
     fn exempt(
