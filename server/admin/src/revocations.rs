@@ -9,12 +9,13 @@
 mod compact;
 mod deletions;
 mod describe;
+mod entries;
 pub(crate) mod missed;
 mod undone;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
-use std::io::{self, BufRead as _, Write as _};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,11 +30,11 @@ use eider_storage::{
 };
 use eider_xmpp::ns;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 
 pub(crate) use self::compact::compact;
 use self::describe::describe;
+use self::entries::{Entries, Entry, weight};
 use crate::hosts::restored::LostErasures;
 
 /// The file in the data directory.
@@ -50,11 +51,8 @@ const ENTRIES_MAX: [(RevocationKind, usize); 9] = [
     (RevocationKind::Names, 200_000),
     (RevocationKind::RoomAddresses, 100_000),
 ];
-/// The file is written again, and the limits are applied, when this many lines have been appended.
+/// The file is written again, and the limits are applied, when lines of this [`weight`] have been appended.
 const APPENDED_MAX: usize = 100_000;
-/// A list counts as one more line for this many bytes, because a user decides how large it is.
-const LINE_BYTES: usize = 200;
-const DIGEST_BYTES: usize = 20;
 const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
 /// How long a stopping server waits for its last copy.
 const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
@@ -68,53 +66,6 @@ pub enum Error {
     Storage(#[from] eider_storage::Error),
     #[error("{}: {error}", path.display())]
     File { path: PathBuf, error: io::Error },
-}
-
-/// A line of the file.
-#[derive(Serialize, Deserialize)]
-struct Entry {
-    /// The id of the database, because a data directory can be given to another one.
-    database: String,
-    #[serde(flatten)]
-    revocation: Revocation,
-}
-
-/// The newest entry for each database and subject.
-#[derive(Default)]
-struct Entries {
-    all: BTreeMap<(String, String), Entry>,
-    damaged_lines: usize,
-}
-
-impl Entries {
-    /// The first of two entries with one time stays, because the second may have been read from a restored database.
-    fn add(&mut self, mut new: Entry) {
-        let key = (new.database.clone(), new.revocation.subject.clone());
-        if let Some(old) = self.all.get(&key) {
-            if old.revocation.at >= new.revocation.at {
-                return;
-            }
-            new.revocation.inherit(&old.revocation);
-        }
-        new.revocation.expire(clock::timestamp());
-        self.all.insert(key, new);
-    }
-
-    fn read(path: &Path) -> io::Result<Entries> {
-        let mut entries = Entries::default();
-        let file = match File::open(path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(entries),
-            other => other?,
-        };
-        for line in io::BufReader::new(file).split(b'\n') {
-            let line = line?;
-            match serde_json::from_slice(&line) {
-                Ok(entry) => entries.add(entry),
-                Err(_) => entries.damaged_lines += usize::from(!line.is_empty()),
-            }
-        }
-        Ok(entries)
-    }
 }
 
 /// The result of [`apply`].
@@ -132,7 +83,8 @@ pub struct Applied {
 }
 
 /// Applies the revocations in the data directory that the database has lost. Those from `undo_since` on are given up for good,
-/// except the erasures of hosts and the held names. It closes no session, so it belongs before a start.
+/// except the erasures of hosts and the held names, and their subjects get their last states from before. It closes no session,
+/// so it belongs before a start.
 ///
 /// # Errors
 /// If the file cannot be read, or a query fails.
@@ -166,43 +118,67 @@ async fn apply_entries(
     let times = storage.revocation_times(None).await?;
     let horizon = Horizon::of(&times);
     let times: HashMap<String, Timestamp> = times.into_iter().collect();
-    let mut lost = Vec::new();
-    for entry in entries.all.into_values() {
+    let is_lost = |one: &Revocation| {
+        // After a rollback to a backup of 0.6.0, a password or a role may have been given without a record.
+        let is_outdated = can_be_given_back(&one.access) && Some(&one.at) < times.get(UNRECORDED);
+        let is_newer =
+            horizon.keeps(&one.subject, one.at) && Some(&one.at) > times.get(&one.subject);
+        (is_newer || superseded.contains(&one.subject)) && !is_outdated
+    };
+
+    let (mut lost, mut undone) = (Vec::new(), Vec::new());
+    for ((database, _), history) in entries.all {
         // A backup from before version 0.6 may have no id.
-        if !ids.is_empty() && !entry.database.is_empty() && !ids.contains(&entry.database) {
+        if !ids.is_empty() && !database.is_empty() && !ids.contains(&database) {
             continue;
         }
-        let new = entry.revocation;
-        applied.newest = applied.newest.max(Some(new.at));
-        // After a rollback to a backup of 0.6.0, a password or a role may have been given without a record.
-        let is_outdated = can_be_given_back(&new.access) && Some(&new.at) < times.get(UNRECORDED);
-        let is_lost =
-            horizon.keeps(&new.subject, new.at) && Some(&new.at) > times.get(&new.subject);
-        if (is_lost || superseded.contains(&new.subject)) && !is_outdated {
-            lost.push(new);
+        applied.newest = applied.newest.max(Some(history.newest.at));
+        if !is_lost(&history.newest) {
+            continue;
+        }
+        match undo_since {
+            Some(since) if history.newest.at >= since && can_be_undone(&history.newest) => {
+                lost.extend(history.before(since).filter(is_lost));
+                undone.push(history.newest);
+            }
+            _ => lost.push(history.newest),
         }
     }
+    applied.undone = undone.len();
 
     let erasures = Vec::from_iter(lost.extract_if(.., |one| one.is_host_erasure()));
     let erasures = LostErasures::find(storage, config, erasures, &times).await?;
-
-    let name_kinds = [RevocationKind::Names, RevocationKind::RoomAddresses];
-    let is_name = |one: &Revocation| name_kinds.contains(&RevocationKind::of(&one.subject));
     let names = lost.iter().filter(|one| Mark::holds_name(one)).count();
-    let is_undone =
-        |one: &mut Revocation| !is_name(one) && undo_since.is_some_and(|since| one.at >= since);
-    let undone = Vec::from_iter(lost.extract_if(.., is_undone));
-    applied.undone = undone.len();
-    // Another copy of the file may have the revocation of a destroyed room's archive.
-    let histories = deletions::destroyed_histories(storage, &undone).await?;
-    let mut given_up = Vec::from_iter(histories.into_iter().map(|(history, _)| history));
-    given_up.extend_from_slice(&undone);
-    storage.revocations_settle(&given_up).await?;
 
+    let postponed = give_up(storage, &undone, &lost).await?;
     applied.changes = repeat(storage, directory, lost, erasures, superseded).await?;
+    storage.revocations_settle(&postponed).await?;
     applied.changes.extend(describe::held_names(names));
-    applied.given_back = undone::describe(storage, &undone).await?;
+    applied.given_back = undone::describe(storage, &undone, &applied.changes).await?;
     Ok(applied)
+}
+
+fn can_be_undone(revocation: &Revocation) -> bool {
+    let name_kinds = [RevocationKind::Names, RevocationKind::RoomAddresses];
+    !name_kinds.contains(&RevocationKind::of(&revocation.subject)) && !revocation.is_host_erasure()
+}
+
+/// Settles the `undone` revocations, so that no start applies them. Returns those that must be settled after `lost` is applied,
+/// because that sets the times of their subjects back.
+async fn give_up(
+    storage: &dyn Storage,
+    undone: &[Revocation],
+    lost: &[Revocation],
+) -> Result<Vec<Revocation>, Error> {
+    // Another copy of the file may have the revocation of a destroyed room's archive.
+    let histories = deletions::destroyed_histories(storage, undone).await?;
+    let mut given_up = Vec::from_iter(histories.into_iter().map(|(history, _)| history));
+    given_up.extend_from_slice(undone);
+
+    let subjects: HashSet<&String> = lost.iter().map(|one| &one.subject).collect();
+    let postponed = Vec::from_iter(given_up.extract_if(.., |one| subjects.contains(&one.subject)));
+    storage.revocations_settle(&given_up).await?;
+    Ok(postponed)
 }
 
 /// Applies lost revocations, and returns a sentence for everything that was taken away.
@@ -331,10 +307,10 @@ pub fn adopt(other: &Path, directory: &Path) -> io::Result<()> {
     if entries.all.is_empty() && entries.damaged_lines > 0 {
         return Err(io::Error::other("it is not a list of revocations"));
     }
-    append(&directory.join(FILE), entries.all.into_values())
+    append(&directory.join(FILE), entries.into_lines())
 }
 
-/// Like [`adopt`], for the entries of certain times. Returns the number of damaged lines in `other`.
+/// Like [`adopt`], for the subjects that last changed at certain times. Returns the number of damaged lines in `other`.
 pub(crate) fn adopt_some(
     other: &Path,
     directory: &Path,
@@ -343,10 +319,11 @@ pub(crate) fn adopt_some(
     let mut entries = Entries::read(other)?;
     entries
         .all
-        .retain(|_, entry| is_wanted(entry.revocation.at));
+        .retain(|_, history| is_wanted(history.newest.at));
+    let damaged_lines = entries.damaged_lines;
     let _writing = WRITING.lock();
-    append(&directory.join(FILE), entries.all.into_values())?;
-    Ok(entries.damaged_lines)
+    append(&directory.join(FILE), entries.into_lines())?;
+    Ok(damaged_lines)
 }
 
 /// Adds the revocations of the SQLite database that `backup` is about to replace. Returns whether it knew all since the backup.
@@ -443,7 +420,7 @@ impl BeforeCommand {
     }
 }
 
-/// Appends the revocations within `age`, except those in `copied`, which then has them all. Returns the number of lines.
+/// Appends the revocations within `age`, except those in `copied`, which then has them all. Returns their [`weight`].
 async fn copy(
     storage: &dyn Storage,
     directory: &Path,
@@ -457,15 +434,11 @@ async fn copy(
 
     let times = storage.revocation_times(Some(age)).await?;
     let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
-    let mut count = new.len();
-    if count > 0 {
+    let mut count = 0;
+    if !new.is_empty() {
         let entries = read_entries(storage, database_id(storage).await?, new).await?;
         for entry in &entries {
-            match &entry.revocation.access {
-                Access::Blocks(lists) => count += lists.len() / LINE_BYTES,
-                Access::Only(digests) => count += digests.len() * DIGEST_BYTES / LINE_BYTES,
-                _ => {}
-            }
+            count += weight(&entry.revocation.access);
         }
         with_file(directory, move |path| append(path, entries)).await?;
     }
@@ -487,7 +460,7 @@ async fn rewrite(
     storage.revocations_forget(&forgotten).await?;
     entries
         .all
-        .retain(|(_, subject), entry| horizon.keeps(subject, entry.revocation.at));
+        .retain(|(_, subject), history| horizon.keeps(subject, history.newest.at));
 
     let newest = times.last().map_or(0, |(_, at)| at.0);
     let since = newest.saturating_sub(REVOCATION_OVERLAP.as_micros() as i64);
@@ -496,15 +469,16 @@ async fn rewrite(
     let database = database_id(storage).await?;
     times.retain(|(subject, at)| {
         let known = entries.all.get(&(database.clone(), subject.clone()));
-        known.is_none_or(|known| known.revocation.at < *at)
+        known.is_none_or(|known| known.newest.at < *at)
     });
     for entry in read_entries(storage, database, times).await? {
         entries.add(entry);
     }
 
     with_file(directory, move |path| {
+        entries.trim(clock::timestamp());
         let draft = path.with_extension("new");
-        write(File::create(&draft)?, entries.all.into_values())?;
+        write(File::create(&draft)?, entries.into_lines())?;
         std::fs::rename(draft, path)
     })
     .await?;

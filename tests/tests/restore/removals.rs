@@ -401,5 +401,33 @@ async fn an_accident_is_undone_and_what_came_before_it_stays() -> Result<()> {
     let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
     let sql = "SELECT count(*) FROM revocation WHERE subject LIKE 'cleared %'";
     assert_eq!(database.query_row(sql, [], |row| row.get::<_, i64>(0))?, 1);
+    drop(database);
+    an_earlier_change_of_the_same_account_stays(&server, &backup).await
+}
+
+/// Bert's password is replaced, and then his account is removed by accident.
+async fn an_earlier_change_of_the_same_account_stays(server: &Server, backup: &Path) -> Result<()> {
+    let last_change = || -> Result<i64> {
+        let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+        let sql = "SELECT max(at) FROM revocation WHERE subject LIKE 'account %'";
+        Ok(database.query_row(sql, [], |row| row.get(0))?)
+    };
+    server.terminate()?;
+    run(server, "user passwd bert@localhost", "second-password\n").await?;
+    let accident = eider_xmpp::datetime::format(last_change()? + 1);
+    run(server, "user remove bert@localhost", "").await?;
+    let removed_at = last_change()?;
+
+    let said = restore(server, backup, &["--replace", "--undo-since", &accident])?;
+    for (sentence, is_expected) in [
+        ("the password of bert@localhost was replaced", true),
+        ("undone: the new password", false),
+        ("undone: the disabling or removal of bert@localhost", true),
+        ("bert@localhost was disabled or removed", false),
+    ] {
+        ensure!(said.contains(sentence) == is_expected, "{sentence}: {said}");
+    }
+    // With an earlier time, the next start would repeat the removal.
+    assert_eq!(last_change()?, removed_at);
     Ok(())
 }

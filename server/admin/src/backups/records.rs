@@ -124,7 +124,7 @@ impl Record {
         if sent.get(&self) == Some(&current) {
             return Ok(0);
         }
-        // Only the newest revocation of a subject is kept, and that of an old snapshot would replace one that it has not read.
+        // Only the newest revocation of a subject counts, and that of an old snapshot would replace one that it has not read.
         if self == Record::Revocations && catch_up::is_behind(source.storage, config).await? {
             return Ok(0);
         }

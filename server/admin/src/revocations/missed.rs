@@ -23,9 +23,9 @@ pub(crate) async fn newest_known(
     // A file that cannot be read is not applied either.
     let entries = with_file(directory, Entries::read).await;
     let ids = identity::ids(storage).await?;
-    for entry in entries.unwrap_or_default().all.into_values() {
-        if ids.contains(&entry.database) {
-            newest = newest.max(Some(entry.revocation.at));
+    for ((database, _), history) in entries.unwrap_or_default().all {
+        if ids.contains(&database) {
+            newest = newest.max(Some(history.newest.at));
         }
     }
     Ok(newest.unwrap_or_default())
@@ -50,8 +50,8 @@ pub(crate) async fn apply(
 ) -> Result<bool, Error> {
     let mut entries = with_file(fetched, Entries::read).await?;
     let times: HashMap<_, _> = storage.revocation_times(None).await?.into_iter().collect();
-    entries.all.retain(|(_, subject), entry| {
-        let at = entry.revocation.at;
+    entries.all.retain(|(_, subject), history| {
+        let at = history.newest.at;
         at > known_until || Some(&at) > times.get(subject)
     });
     if entries.all.is_empty() {
@@ -59,8 +59,8 @@ pub(crate) async fn apply(
     }
 
     let mut superseded = HashSet::new();
-    for entry in entries.all.values() {
-        let missed = &entry.revocation;
+    for history in entries.all.values() {
+        let missed = &history.newest;
         if times.get(&missed.subject) > Some(&missed.at) && !is_covered_by_later(missed) {
             superseded.insert(missed.subject.clone());
         }

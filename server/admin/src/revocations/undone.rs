@@ -1,16 +1,27 @@
 //! Tells the operator what `eider restore --undo-since` has given back, so that she can take away again what was intended.
 
+use std::collections::HashSet;
+
 use eider_storage::{Error, LostDeletion, Revocation, RevocationKind, Revoked, Storage};
 
-/// A phrase for everything that these revocations would have taken away.
+/// A phrase for everything that these revocations would have taken away. `changes` describes what the others have taken.
 pub(super) async fn describe(
     storage: &dyn Storage,
     undone: &[Revocation],
+    changes: &[String],
 ) -> Result<Vec<String>, Error> {
+    // A password that an earlier revocation has made unusable differs from any later one, but is not given back.
+    let changes: HashSet<&String> = changes.iter().collect();
+    let stays_revoked = |effect: &Revoked| {
+        matches!(effect, Revoked::Password(_))
+            && changes.contains(&super::describe::describe(effect.clone()))
+    };
+
     let (mut phrases, mut messages, mut chats) = (Vec::new(), 0, 0);
     for revocation in undone {
         if RevocationKind::of(&revocation.subject) != RevocationKind::Messages {
-            let effects = storage.revocation_effects(revocation).await?;
+            let mut effects = storage.revocation_effects(revocation).await?;
+            effects.retain(|effect| !stays_revoked(effect));
             phrases.extend(effects.into_iter().map(phrase));
             continue;
         }
