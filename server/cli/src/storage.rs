@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::Subcommand;
 use eider_admin::commands::new_file;
 use eider_admin::operations::deletions::DeletionsConfirm;
-use eider_admin::operations::integrity::DatabaseVerify;
+use eider_admin::operations::integrity::{DatabaseVerify, StorageAcceptLoss};
 use eider_admin::operations::stores::StorageAdopt;
 use eider_admin::protocol::{Failure, FailureKind, Tables};
 use eider_base::lifecycle::with_extended_timeout;
@@ -40,6 +40,11 @@ pub enum Storage {
     ///
     /// This makes the checks of a backup without writing one, also in the archive databases. The server may be running.
     Verify,
+    /// Give up the rows that PostgreSQL has lost, if you do not restore a backup
+    ///
+    /// After a check has found lost rows, `eider storage verify` fails and no older backup is deleted. Repair the table, run
+    /// this command, and then verify again. The backups that still have the rows are then deleted as usual.
+    AcceptLoss,
     /// Write all that can still be read of a damaged SQLite database into a backup
     ///
     /// The server must be stopped. The output names what is lost. Afterwards, run `eider restore --replace` with the backup.
@@ -76,6 +81,7 @@ pub async fn run(global: &Global, command: Storage) -> Result<(), Failure> {
     match command {
         Storage::Copy { to } => copy(global, to).await,
         Storage::Verify => verify(global).await,
+        Storage::AcceptLoss => accept_loss(global).await,
         Storage::Salvage { file } => salvage(global, file).await,
         Storage::Adopt { new } => adopt(global, new).await,
         Storage::ConfirmDeletions { dry_run } => confirm_deletions(global, dry_run).await,
@@ -87,6 +93,17 @@ async fn verify(global: &Global) -> Result<(), Failure> {
     let tables = ask(global, DatabaseVerify {}).await?;
     Summary::from(tables).print(global, "no damage found");
     crate::upload::warn_of_missing_files(global).await;
+    Ok(())
+}
+
+async fn accept_loss(global: &Global) -> Result<(), Failure> {
+    let accepted = ask(global, StorageAcceptLoss {}).await?;
+    let summary = match accepted.first() {
+        Some(loss) => format!("accepted: {loss}; now run `eider storage verify`"),
+        None => "no loss of rows is recorded".to_owned(),
+    };
+    let result = serde_json::json!({ "accepted": accepted });
+    output::result(global, &result, summary);
     Ok(())
 }
 

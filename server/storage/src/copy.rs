@@ -21,7 +21,7 @@ use rusqlite::Connection;
 use crate::backup_file::{self, BackupFile};
 use crate::damage::check_all_read;
 use crate::postgres::archive_databases::snapshot::MovedRows;
-use crate::postgres::damage::{DAMAGE_KEY, count_rows};
+use crate::postgres::damage::{DAMAGE_KEY, check_no_recorded_loss, count_rows};
 use crate::postgres::pool::PooledConnection;
 use crate::postgres::{NOW_US, Postgres, migrate as postgres_migrate, tables as postgres_tables};
 use crate::progress::Meter;
@@ -379,7 +379,11 @@ impl Side {
     async fn count_rows(&mut self) -> Result<(Vec<u64>, u64), Error> {
         let (counted, moved) = match self {
             Side::Sqlite(side) => (blocking(side, sqlite_tables::count_rows).await?, 0),
-            Side::Postgres(pooled, moved) => (count_rows(pooled).await?, moved.row_total().await?),
+            Side::Postgres(pooled, moved) => {
+                // The copy would not have the record.
+                check_no_recorded_loss(pooled).await?;
+                (count_rows(pooled).await?, moved.row_total().await?)
+            }
         };
         let total = counted.iter().sum::<u64>() + moved;
         Ok((counted, total))

@@ -2,6 +2,7 @@
 //!
 //! The first [`Error::Corrupt`] of a database is recorded. The record outlasts a restart, and only a successful
 //! [`Maintenance::verify`](crate::Maintenance::verify) removes it. A restore or a copy does not take it along.
+//! PostgreSQL's record of lost rows is stricter: see [`accept_loss`](crate::accept_loss).
 
 use parking_lot::Mutex;
 
@@ -24,6 +25,16 @@ impl NoticedDamage {
             *noticed = Some(reason.clone());
         }
         is_first
+    }
+
+    /// Keeps this reason instead of an earlier one.
+    pub(crate) fn replace(&self, reason: &str) {
+        *self.0.lock() = Some(reason.to_owned());
+    }
+
+    /// Forgets this reason, unless another one has replaced it.
+    pub(crate) fn forget(&self, reason: &str) {
+        self.0.lock().take_if(|noticed| noticed.as_str() == reason);
     }
 
     pub(crate) fn get(&self) -> Option<String> {

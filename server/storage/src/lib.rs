@@ -146,6 +146,7 @@ pub use password::Password;
 pub use postgres::archive_databases::{
     ArchiveDatabaseStatus, ArchiveDatabases, ArchiveFormat, ArchiveMover, ErasedRooms, MoveStep,
 };
+pub use postgres::damage::accept_loss;
 pub use postgres::members::ownership::{DatabaseIdentity, Ownership, OwningCluster};
 pub use postgres::members::{Founded, Members};
 pub use postgres::primaries::forget_primaries;

@@ -263,11 +263,11 @@ pub trait Maintenance: Sql {
     /// Reads all data as a backup does, without writing one, and returns the row counts. Success removes the record of damage.
     ///
     /// # Errors
-    /// [`Error::Corrupt`] if the database is damaged.
+    /// [`Error::Corrupt`] if the database is damaged, or if a recorded loss of rows was not [accepted](crate::accept_loss).
     async fn verify(&self, progress: Progress<'_>) -> Result<Vec<TableCount>, Error>;
 
-    /// The first damage that any work has met since the last successful [`Maintenance::verify`]. A server calls this regularly,
-    /// which also shares what it has met with the other members.
+    /// The first damage that any work has met since the last successful [`Maintenance::verify`], or a later loss of rows. A
+    /// server calls this regularly, which also shares what it has met with the other members.
     async fn damage(&self) -> Result<Option<String>, Error>;
 
     /// Counts and checksums of all tables, comparable between engines.

@@ -14,6 +14,7 @@ use crate::protocol::{Failure, Tables};
 
 pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<DatabaseVerify>(),
+    Entry::of::<StorageAcceptLoss>(),
     Entry::of::<BackupPrepare>(),
     Entry::of::<BackupReport>(),
     Entry::of::<BackupDirectory>(),
@@ -22,6 +23,9 @@ pub(super) const OPERATIONS: &[Entry] = &[
 inputs! {
     /// Reads all data, and reports its progress. Success ends the report of damage.
     pub struct DatabaseVerify {}
+
+    /// Gives up the rows that the main database has lost, so that it can be verified again. Returns the recorded loss, if any.
+    pub struct StorageAcceptLoss {}
 
     /// Returns what `eider backup` must know before it writes or deletes a file in a directory.
     pub struct BackupPrepare {
@@ -99,6 +103,18 @@ impl Operation for DatabaseVerify {
         let counts = context.storage().verify(&progress).await?;
         tracing::info!("the database was verified");
         Ok(Tables::from(counts))
+    }
+}
+
+impl Operation for StorageAcceptLoss {
+    type Output = Vec<String>;
+    const DECLARATION: Declaration = Declaration::changes("server", "storage-accept-loss")
+        .needs(Needs::Database)
+        .control_socket_only();
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        let loss = eider_storage::accept_loss(context.storage()).await?;
+        Ok(Vec::from_iter(loss))
     }
 }
 

@@ -29,6 +29,7 @@ backup-report {"request":"backup-report","problem":"full"}
 backup-prepare {"request":"backup-prepare","directory":"/b"}
 backup-directory {"request":"backup-directory"}
 database-verify {"request":"database-verify"}
+storage-accept-loss {"request":"storage-accept-loss"}
 storage-adopt {"request":"storage-adopt","new":true}
 upload-survey {"request":"upload-survey","seconds":5}
 upload-reconcile {"request":"upload-reconcile","unknown":true,"missing":true,"dry_run":true}
@@ -322,6 +323,7 @@ fn files_credentials_and_recovery_stay_on_the_control_socket() {
             "backup-prepare",
             "backup-directory",
             "database-verify",
+            "storage-accept-loss",
             "storage-adopt",
             "upload-survey",
             "upload-reconcile",

@@ -11,7 +11,7 @@ use super::accounts::remove_step;
 use super::archive_databases::MOVER_CONNECTIONS;
 use super::archive_databases::snapshot::MovedRows;
 use super::connection::POOLED;
-use super::damage::{REPAIR, count_rows};
+use super::damage::{count_rows, repair};
 use super::describe::{POOLED_REMEDY, describe, pooler_finding};
 use super::pool::PooledConnection;
 use super::pubsub_changes::remove_node_step;
@@ -153,7 +153,9 @@ impl Maintenance for Postgres {
             }));
         }
         if let Some(reason) = self.recorded_damage().await? {
-            description.findings.push(damage::finding(&reason, REPAIR));
+            description
+                .findings
+                .push(damage::finding(&reason, repair(&reason)));
         }
         Ok(description)
     }

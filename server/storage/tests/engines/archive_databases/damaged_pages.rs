@@ -185,6 +185,8 @@ async fn in_the_main_database() {
         let former = page.replace(&mut twins, &bad_page(seed, POSTGRES_PAGE_BYTES));
 
         let storage = eider_storage::open(&config).await.unwrap();
+        // An earlier record must not hide a loss.
+        storage.meta_set("damage", b"a bad index").await.unwrap();
         let backup = storage.backup(&file, &|_, _| {}).await;
         assert!(matches!(backup, Err(Error::Corrupt(_))), "{backup:?}");
         assert!(!file.exists());
@@ -195,6 +197,16 @@ async fn in_the_main_database() {
         let storage = eider_storage::open(&config).await.unwrap();
         let findings = storage.describe().await.unwrap().findings;
         assert!(format!("{findings:?}").contains("the database is damaged"));
+        // Zeros prove a loss. Its record outlasts the evidence, until the loss is accepted.
+        if !seed.is_multiple_of(2) {
+            storage.backup(&file, &|_, _| {}).await.unwrap();
+            let refusal = storage.verify(&|_, _| {}).await.unwrap_err();
+            assert!(refusal.to_string().contains("accept-loss"), "{refusal}");
+            let loss = storage.damage().await.unwrap().unwrap();
+            assert_eq!(eider_storage::accept_loss(&*storage).await, Ok(Some(loss)));
+        }
+        assert_eq!(eider_storage::accept_loss(&*storage).await, Ok(None));
+        assert!(storage.damage().await.unwrap().is_some());
         storage.verify(&|_, _| {}).await.unwrap();
         assert_eq!(storage.damage().await, Ok(None));
         storage.close().await;
