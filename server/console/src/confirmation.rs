@@ -28,7 +28,7 @@ impl Confirmation {
             warning: wording::of(key).warning.to_owned(),
         };
         match key {
-            wording::USER_DISABLE | UserErase::NAME | UserRemove::NAME => own.add_role(visit),
+            wording::USER_DISABLE | UserErase::NAME | UserRemove::NAME => own.add_role(visit, key),
             UploadDelete::NAME => own.add_file(visit).await?,
             RoomDestroy::NAME if visit.may(GroupList::NAME) => own.add_groups(visit).await?,
             _ => {}
@@ -36,8 +36,9 @@ impl Confirmation {
         Ok(own)
     }
 
-    /// Warns if the operation would lock out an administrator of one of the caller's hosts.
-    fn add_role(&mut self, visit: &Visit) {
+    /// Warns if the operation would lock out an administrator of one of the caller's hosts, and says what becomes of the things
+    /// that she has created.
+    fn add_role(&mut self, visit: &Visit, key: &str) {
         let account = visit.address(visit.query.get("account").unwrap_or_default());
         if visit.account_link(&account).is_none() || visit.role(&account).is_none() {
             return;
@@ -47,8 +48,19 @@ impl Confirmation {
         } else {
             "an administrator's"
         };
+        let created = match key {
+            UserRemove::NAME => {
+                "Its API tokens, links, hooks and components are paused until another administrator adopts them. \
+                 Invitations to become its contact end. "
+            }
+            UserErase::NAME => {
+                "Its API tokens and links are deleted, so adopt those that are in use first. Its hooks and components are \
+                 paused. "
+            }
+            _ => "",
+        };
         self.warning = format!(
-            "This is {whose} account. If no administrator is left, only the server's operator can appoint one. {}",
+            "This is {whose} account. If no administrator is left, only the server's operator can appoint one. {created}{}",
             self.warning
         );
     }

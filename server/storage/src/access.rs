@@ -1,10 +1,14 @@
 //! Access for administrators: API tokens, and console sessions that have been ended.
+//!
+//! The tokens and links of a removed account are kept, so that they can be adopted. Version 0.6.0 would accept them, so such a
+//! token is *masked*: its row has expired and names no real host, and the true values are in `masked_hosts` and
+//! `masked_expires_at`. The account's own links pass to the *stand-in*, a hidden token that is like a masked one.
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
 
 use crate::revocations::record_logout;
-use crate::sql::{Row, Sql, Transaction, statement};
+use crate::sql::{Row, Sql, Statement, Transaction, statement};
 use crate::values::{joined, split};
 use crate::{AccountId, Error, Timestamp};
 
@@ -35,6 +39,11 @@ impl Creator {
     pub const REPLACED: &str = "configuration (replaced)";
     /// The creator of a token that is no longer declared.
     pub const TAKEN_OUT: &str = "configuration (taken out)";
+    /// Precedes the address of a removed account, so that a new account of that name is not taken for it. The tables `api_token`
+    /// and `invitation` repeat it in their conditions for an erasure.
+    pub const REMOVED_PREFIX: &str = "removed account ";
+    /// The id of the token that stands in for a removed account in its links. It is not the hash of any secret.
+    pub const STAND_IN: &str = "stand-in";
 
     /// A creator with no administrator's right that could end: the operator, or a user who invites a contact.
     pub fn named(name: &str) -> Creator {
@@ -119,7 +128,7 @@ pub trait AdminAccess: Sql {
 
     /// The token with this id, even if it has expired.
     async fn token_get(&self, id: &str) -> Result<Option<ApiToken>, Error> {
-        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE id = $1";
+        let sql = format!("{SELECT} WHERE id = $1");
         self.select(statement!(sql, id)).await?.first(read_token)
     }
 
@@ -139,13 +148,11 @@ pub trait AdminAccess: Sql {
 
     /// The token that a declaration has created, if there is one among these [`AdminAccess::token_creators`].
     async fn token_declared_among(&self, creators: &[String]) -> Result<Option<ApiToken>, Error> {
-        let sql =
-            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
-                   WHERE name = $1 AND created_by = $2";
         for name in creators
             .iter()
             .filter_map(|name| name.strip_prefix(Creator::TOKEN_PREFIX))
         {
+            let sql = format!("{SELECT} WHERE name = $1 AND created_by = $2");
             let rows = self
                 .select(statement!(sql, name, Creator::CONFIGURATION))
                 .await?;
@@ -158,7 +165,7 @@ pub trait AdminAccess: Sql {
 
     /// The current value of the declared token of which this is an earlier value.
     async fn token_successor(&self, replaced: &ApiToken) -> Result<Option<ApiToken>, Error> {
-        let sql = "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token WHERE created_by = $1";
+        let sql = format!("{SELECT} WHERE created_by = $1");
         let rows = self.select(statement!(sql, Creator::CONFIGURATION)).await?;
         let mut declared = rows.all(read_token)?.into_iter();
         Ok(declared.find(|one| replaced.former_name(one.own_name()) == replaced.name))
@@ -167,7 +174,8 @@ pub trait AdminAccess: Sql {
     /// Replaces the creator of the token with this id. Returns false if there is no such token.
     async fn token_adopt(&self, id: &str, created_by: &str) -> Result<bool, Error> {
         let sql = "UPDATE api_token SET created_by = $2, can_pause = 1 WHERE id = $1";
-        Ok(self.execute(statement!(sql, id, created_by)).await? > 0)
+        let statements = [unmask(id), statement!(sql, id, created_by)];
+        Ok(self.transact(Transaction::of(statements)).await? > 0)
     }
 
     /// Replaces everything but the time of creation, if a token has this id. The tokens that it has created follow a new name.
@@ -177,6 +185,7 @@ pub trait AdminAccess: Sql {
         let own = "UPDATE api_token SET name = $2, scopes = $3, hosts = $4, created_by = $5, expires_at = $6 WHERE id = $1";
         let (scopes, hosts) = (joined(&token.scopes), joined(&token.hosts));
         let statements = [
+            unmask(&token.id),
             statement!(of_children, token.id, Creator::token(token).name),
             statement!(
                 own,
@@ -205,11 +214,11 @@ pub trait AdminAccess: Sql {
         after: &str,
         limit: u32,
     ) -> Result<Vec<ApiToken>, Error> {
-        let sql =
-            "SELECT id, name, scopes, hosts, created_by, created_at, expires_at FROM api_token
-                   WHERE ($1 IS NULL OR hosts = $1) AND name > $2 ORDER BY name LIMIT $3";
-        let rows = self.select(statement!(sql, host, after, limit)).await?;
-        rows.all(read_token)
+        let sql = format!(
+            "{SELECT} WHERE ($1 IS NULL OR coalesce(masked_hosts, hosts) = $1) AND name > $2 AND id <> $4 ORDER BY name LIMIT $3"
+        );
+        let query = statement!(sql, host, after, limit, Creator::STAND_IN);
+        self.select(query).await?.all(read_token)
     }
 
     /// Deletes a token, and returns whether it existed. With `host`, the token must be for that host alone. Tokens that were
@@ -217,15 +226,37 @@ pub trait AdminAccess: Sql {
     /// created.
     async fn token_remove(&self, host: Option<&str>, name: &str) -> Result<bool, Error> {
         let sql = "WITH RECURSIVE family (name) AS (
-                       SELECT name FROM api_token WHERE ($1 IS NULL OR hosts = $1) AND name = $2
+                       SELECT name FROM api_token WHERE ($1 IS NULL OR coalesce(masked_hosts, hosts) = $1) AND name = $2
                        UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
                    DELETE FROM api_token WHERE name IN (SELECT name FROM family)";
         Ok(self.execute(statement!(sql, host, name)).await? > 0)
     }
 
-    /// Revokes the rights tied to the name of an account that is being removed: the tokens that it created (recursively), unused
-    /// invitations for its name, and its right to recreate rooms that it destroyed. Returns the tokens' names.
-    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error>;
+    /// Ends the rights tied to the name of an account that is being removed. It pauses the account's links and tokens
+    /// (recursively), and revokes unused invitations for its name and its right to recreate rooms that it destroyed. Returns the
+    /// tokens' names.
+    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
+        let jid = format!("{localpart}@{host}");
+        let removed = format!("{}{jid}", Creator::REMOVED_PREFIX);
+        let mut statements = vec![
+            statement!(REVOKE_INVITATIONS, host, localpart),
+            statement!(REVOKE_ROOM_NAMES, format!(" {jid}").into_bytes()),
+        ];
+
+        let sql = format!("SELECT 1 FROM invitation WHERE {KEPT_LINKS} LIMIT 1");
+        let links = self.select(statement!(sql, host, localpart)).await?;
+        if !links.is_empty() {
+            let sql = format!(
+                "UPDATE invitation SET created_by = $3, creator_account = NULL, creator_token = $4 WHERE {KEPT_LINKS}"
+            );
+            statements.push(statement!(ADD_STAND_IN, Creator::STAND_IN, NO_HOST));
+            statements.push(statement!(sql, host, localpart, removed, Creator::STAND_IN));
+        }
+        self.transact(Transaction::of(statements)).await?;
+
+        let mask = statement!(MASK_TOKENS, jid, removed, NO_HOST);
+        self.execute_returning(mask).await?.all(|row| row.get(0))
+    }
 
     /// Records that a console session has ended, and forgets those that had expired by `now`.
     async fn logout_add(
@@ -249,6 +280,10 @@ pub trait AdminAccess: Sql {
     }
 }
 
+const SELECT: &str =
+    "SELECT id, name, scopes, coalesce(masked_hosts, hosts), created_by, created_at,
+     coalesce(masked_expires_at, expires_at) FROM api_token";
+
 fn read_token(row: &Row) -> Result<ApiToken, Error> {
     Ok(ApiToken {
         id: row.get(0)?,
@@ -261,18 +296,41 @@ fn read_token(row: &Row) -> Result<ApiToken, Error> {
     })
 }
 
-/// The statements of [`AdminAccess::access_revoke`], which are the same on both engines.
-pub(crate) const REVOKE_TOKENS: &str = "WITH RECURSIVE family (name) AS (
+/// Unmasks the token with this id, and the tokens that come from it.
+fn unmask(id: &str) -> Statement {
+    let sql = "WITH RECURSIVE family (name) AS (
+                   SELECT name FROM api_token WHERE id = $1
+                   UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+               UPDATE api_token
+               SET hosts = masked_hosts, expires_at = masked_expires_at, masked_hosts = NULL, masked_expires_at = NULL
+               WHERE masked_hosts IS NOT NULL AND name IN (SELECT name FROM family)";
+    statement!(sql, id)
+}
+
+/// The hosts of a masked token. Version 0.6.0 keeps the links and hooks of an expired token, but only for that token's hosts.
+const NO_HOST: &str = "(paused)";
+/// Renames the creator `$1` to `$2`, and masks all tokens that come from it with the hosts `$3`.
+const MASK_TOKENS: &str = "WITH RECURSIVE family (name) AS (
         SELECT name FROM api_token WHERE created_by = $1
         UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
-    DELETE FROM api_token WHERE name IN (SELECT name FROM family) RETURNING name";
+    UPDATE api_token SET created_by = CASE WHEN created_by = $1 THEN $2 ELSE created_by END,
+        masked_hosts = coalesce(masked_hosts, hosts), masked_expires_at = coalesce(masked_expires_at, expires_at),
+        hosts = $3, expires_at = 0
+    WHERE name IN (SELECT name FROM family) RETURNING name";
+/// No other token can have this name, because no host has a name with parentheses.
+const ADD_STAND_IN: &str = "INSERT INTO api_token (id, name, scopes, hosts, created_by, created_at, expires_at)
+    VALUES ($1, 'links-of-removed-accounts@(paused)', '', $2, 'system user', 0, 0) ON CONFLICT DO NOTHING";
+/// The unused links that the account `$2` of the host `$1` has created, except those that invite to it or reset it.
+const KEPT_LINKS: &str =
+    "creator_account = (SELECT a.id FROM account a WHERE a.host = $1 AND a.localpart = $2)
+     AND state = 0 AND (account IS NULL OR account <> creator_account)";
 /// `state = 0` means that the invitation is unused.
-pub(crate) const REVOKE_INVITATIONS: &str =
+const REVOKE_INVITATIONS: &str =
     "DELETE FROM invitation WHERE host = $1 AND localpart = $2 AND state = 0";
 /// `meta` records who destroyed a room under the key `room_destroyed_by/ROOM`, as an expiry time, a space and the account's JID.
 /// This removes the time: `$1` is a space and the JID. Without the time, a record no longer allows recreating the room, but an
 /// erasure of the account can still find it. The range of keys matches the prefix, because `0` follows `/` in ASCII.
-pub(crate) const REVOKE_ROOM_NAMES: &str =
+const REVOKE_ROOM_NAMES: &str =
     "UPDATE meta SET value = $1 WHERE key > 'room_destroyed_by/' AND key < 'room_destroyed_by0'
      AND substr(value, length(value) + 1 - length($1)) = $1";
 

@@ -77,7 +77,7 @@ pub struct InvitationRecord {
     pub account: Option<AccountId>,
     /// The bare JID of the inviter, who becomes a contact of the invitee.
     pub inviter: Option<String>,
-    /// `None` if an older version created it. It is deleted with the creator's account or token.
+    /// `None` if an older version created it. It is deleted with the creator's token. An account's removal pauses it.
     pub creator: Option<Creator>,
     pub created_at: Timestamp,
     pub expires_at: Timestamp,

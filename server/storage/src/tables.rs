@@ -95,6 +95,8 @@ const ADDED_COLUMNS: &[(&str, &str, &str)] = &[
     ("account", "retired_credentials", "NULL"),
     ("account", "absent_since", "NULL"),
     ("api_token", "can_pause", "0"),
+    ("api_token", "masked_hosts", "NULL"),
+    ("api_token", "masked_expires_at", "NULL"),
     ("archive", "unpacked_size", "NULL"),
     ("archive", "words", "NULL"),
     ("client", "password_tag", "NULL"),

@@ -127,7 +127,9 @@ async fn an_administrators_link_works_only_while_she_is_one() -> Result<()> {
     eider(&server, "user release root@localhost --with-rights").await?;
     eider(&server, "user add root@localhost").await?;
     get(&server, &path, "").await?.expect(404, &[]);
-    ensure!(server.json_rows(&["invite", "list"])?.is_empty());
+    let listed = only(&server, "invite")?;
+    ensure!(listed["created_by"] == "removed account root@localhost");
+    ensure!(listed["paused"] == "its creator's account was removed");
     Ok(())
 }
 

@@ -304,7 +304,8 @@ impl Scene {
 }
 
 const DEMOTED: &str = "No longer an administrator";
-const REMOVED: &str = "Removed or erased";
+const REMOVED: &str = "Removed";
+const ERASED: &str = "Erased";
 
 fn deny(action: &str) -> String {
     format!(
@@ -377,27 +378,49 @@ async fn no_longer_an_administrator_by_a_command() -> Result<()> {
     scene.by_commands(DEMOTED, &[take], &[give]).await
 }
 
+/// How many tokens and links version 0.6.0 would accept for `localhost`. It does not check a creator that no longer exists.
+fn accepted_by_the_previous_version(server: &Server) -> Result<(u32, u32)> {
+    let sql = "SELECT (SELECT count(*) FROM api_token WHERE expires_at > 0 OR hosts IN ('', 'localhost')),
+        (SELECT count(*) FROM invitation i LEFT JOIN api_token t ON t.id = i.creator_token
+         WHERE i.state = 0 AND coalesce(t.hosts, '') IN ('', 'localhost'))";
+    let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+    Ok(database.query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)))?)
+}
+
 /// A new account of her name gets nothing back, so what is paused needs to be adopted.
 #[tokio::test]
 async fn removed() -> Result<()> {
+    let mut scene = Scene::of_host_admin().await?;
     let take = [
         "user remove anna@localhost",
         "user release anna@localhost --with-rights",
         "user add anna@localhost",
     ];
-    let give = ["hook adopt own", "hook adopt by-token"];
-    Scene::of_host_admin()
-        .await?
-        .by_commands(REMOVED, &take, &give)
-        .await
+    scene.run(&take).await?;
+    scene.expect(REMOVED, &["Stays"]).await?;
+    assert_eq!(accepted_by_the_previous_version(&scene.server)?, (0, 0));
+
+    scene.run(&["hook adopt own", "token adopt own"]).await?;
+    for link in scene.server.json_rows(&["invite", "list"])? {
+        if link["created_by"] == "removed account anna@localhost" {
+            let id = link["id"].as_str().context("no id")?;
+            eider(&scene.server, &format!("invite adopt {id}")).await?;
+        }
+    }
+    assert_eq!(accepted_by_the_previous_version(&scene.server)?, (2, 4));
+    scene.expect(REMOVED, &["Stays", "Paused"]).await
 }
 
 #[tokio::test]
 async fn erased() -> Result<()> {
     let mut scene = Scene::of_server_admin().await?;
     scene.run(&["user erase anna@localhost"]).await?;
-    scene.expect(REMOVED, &["Stays"]).await?;
+    scene.expect(ERASED, &["Stays"]).await?;
 
+    for list in ["token", "invite"] {
+        let left = scene.server.json_rows(&[list, "list"])?;
+        ensure!(left.is_empty(), "{left:?}");
+    }
     let listed = scene.server.json_rows(&["component", "list"])?;
     ensure!(listed[0]["created_by"] == "an erased account", "{listed:?}");
     let findings = format!("{:?}", scene.server.json_rows(&["check"])?);
@@ -407,5 +430,5 @@ async fn erased() -> Result<()> {
     scene
         .run(&["hook adopt own", "hook adopt by-token", &component])
         .await?;
-    scene.expect(REMOVED, &["Stays", "Paused"]).await
+    scene.expect(ERASED, &["Stays", "Paused"]).await
 }

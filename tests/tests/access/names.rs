@@ -48,10 +48,10 @@ async fn an_invitation_does_not_pass_on_the_rights_of_a_name() -> Result<()> {
     expect(&invite(&full, "root").await?, 200, "preauth")
 }
 
-/// The invitation and the hook `own` name root, who also creates the token `own`. At the end, a new root can log in to the
-/// console, which answers with a redirect (303).
+/// The invitation and the hook `own` name root, who also creates the token `own`, which is kept until it is revoked. At the
+/// end, a new root can log in to the console, which answers with a redirect (303).
 #[tokio::test]
-async fn tokens_hooks_and_invitations_end_with_their_account() -> Result<()> {
+async fn hooks_and_invitations_for_a_name_end_with_its_account() -> Result<()> {
     let server = start()?;
     for words in [
         "invite --name root",
@@ -80,6 +80,7 @@ async fn tokens_hooks_and_invitations_end_with_their_account() -> Result<()> {
     )?;
 
     eider(&server, "user remove root@one.example").await?;
+    eider(&server, "token remove own --host one.example").await?;
     let left = [
         listed(&server, "token list")?,
         listed(&server, "hook list")?,
@@ -177,7 +178,7 @@ async fn each_host_has_its_own_names_and_its_own_limit() -> Result<()> {
     // Fill the limit of 1,000 tokens for one.example. The columns are id, name, scopes, hosts, creator, creation and expiry.
     Connection::open(server.directory.join("data/eider.sqlite"))?.execute_batch(
         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
-         INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0, 1 FROM n",
+         INSERT INTO api_token SELECT i, i, 'all', 'one.example', 'system user', 0, 0, 1, NULL, NULL FROM n",
     )?;
     ensure!(
         server

@@ -33,9 +33,10 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         host,
         deleted: 0,
     };
-    // The host's API tokens would give access to a later host of the same name.
+    // The host's API tokens would give access to a later host of the same name. Those of its accounts name their creators.
     for token in storage.token_list(None, "", u32::MAX).await? {
-        if token.hosts.iter().any(|own| own == host) {
+        let creators_host = token.created_by.split_once('@').map(|(_, host)| host);
+        if token.hosts.iter().any(|own| own == host) || creators_host == Some(host) {
             storage.token_remove(None, &token.name).await?;
         }
     }

@@ -104,7 +104,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Reads a token's origin. The name is enough to find an account, because a token is revoked when its creator is removed.
+    /// Reads a token's origin. The name is enough to find an account, because a removal adds a prefix to it.
     ///
     /// # Errors
     /// If the database fails.
@@ -116,6 +116,9 @@ impl Origin {
         let name = name.cloned().unwrap_or_default();
 
         let rights = match name.split_once('@') {
+            Some(_) if name.starts_with(Creator::REMOVED_PREFIX) => {
+                Rights::Lost(GrantProblem::Removed)
+            }
             Some((localpart, host)) => {
                 let login = storage.account_login(host, localpart).await?;
                 Rights::of_account(storage, &name, login).await?
@@ -155,6 +158,9 @@ impl Rights {
     pub async fn of(storage: &dyn Storage, creator: Option<&Creator>) -> Result<Rights, Error> {
         match creator {
             Some(creator) if creator.is_withheld => Ok(Rights::Lost(GrantProblem::Withheld)),
+            Some(creator) if creator.token.as_deref() == Some(Creator::STAND_IN) => {
+                Ok(Rights::Lost(GrantProblem::Removed))
+            }
             Some(Creator {
                 token: Some(id), ..
             }) => Rights::of_token(storage, id).await,

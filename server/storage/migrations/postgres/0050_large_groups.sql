@@ -1,6 +1,6 @@
 -- first: LOCK TABLE account IN SHARE ROW EXCLUSIVE MODE;
 -- first: LOCK TABLE upload IN ACCESS EXCLUSIVE MODE;
--- first: LOCK TABLE invitation IN ACCESS EXCLUSIVE MODE;
+-- first: LOCK TABLE api_token, invitation IN ACCESS EXCLUSIVE MODE;
 -- first: LOCK TABLE room IN SHARE MODE;
 -- first: LOCK TABLE room_occupant IN ACCESS EXCLUSIVE MODE;
 
@@ -18,6 +18,10 @@ ALTER TABLE upload ADD COLUMN is_interrupted smallint NOT NULL DEFAULT 0;
 
 -- 1 if the inviter has created this link, and it was adopted later.
 ALTER TABLE invitation ADD COLUMN was_inviters smallint NOT NULL DEFAULT 0;
+
+-- The true hosts and expiry of a token whose creator was removed. Its other columns then have values that version 0.6.0 refuses.
+ALTER TABLE api_token ADD COLUMN masked_hosts text;
+ALTER TABLE api_token ADD COLUMN masked_expires_at bigint;
 
 -- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
 ALTER TABLE room_occupant ADD COLUMN arrival bigint NOT NULL DEFAULT 0;

@@ -22,6 +22,10 @@ ALTER TABLE upload ADD COLUMN is_interrupted INTEGER NOT NULL DEFAULT 0;
 -- 1 if the inviter has created this link, and it was adopted later.
 ALTER TABLE invitation ADD COLUMN was_inviters INTEGER NOT NULL DEFAULT 0;
 
+-- The true hosts and expiry of a token whose creator was removed. Its other columns then have values that version 0.6.0 refuses.
+ALTER TABLE api_token ADD COLUMN masked_hosts TEXT;
+ALTER TABLE api_token ADD COLUMN masked_expires_at INTEGER;
+
 -- Who has been sent whose presence in a large room: a client knows the occupants whose `known_below` is above its `arrival`.
 ALTER TABLE room_occupant ADD COLUMN arrival INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE room_occupant ADD COLUMN known_below INTEGER NOT NULL DEFAULT 1;

@@ -2,10 +2,8 @@
 
 use async_trait::async_trait;
 
-use super::{Postgres, get};
-use crate::access::{
-    NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
-};
+use super::Postgres;
+use crate::access::{NAME_TAKEN, TOO_MANY_TOKENS};
 use crate::values::joined;
 use crate::{AdminAccess, ApiToken, Error};
 
@@ -34,15 +32,5 @@ impl AdminAccess for Postgres {
         } else {
             Ok(())
         }
-    }
-
-    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
-        let jid = format!("{localpart}@{host}");
-        self.write(sqlx::query(REVOKE_INVITATIONS).bind(host).bind(localpart))
-            .await?;
-        self.write(sqlx::query(REVOKE_ROOM_NAMES).bind(format!(" {jid}").into_bytes()))
-            .await?;
-        let tokens = self.write(sqlx::query(REVOKE_TOKENS).bind(&jid)).await?;
-        tokens.iter().map(|row| get(row, 0)).collect()
     }
 }

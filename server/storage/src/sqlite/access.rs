@@ -3,10 +3,8 @@
 use async_trait::async_trait;
 use rusqlite::params;
 
-use super::{Sqlite, all, execute, optional};
-use crate::access::{
-    NAME_TAKEN, REVOKE_INVITATIONS, REVOKE_ROOM_NAMES, REVOKE_TOKENS, TOO_MANY_TOKENS,
-};
+use super::{Sqlite, execute, optional};
+use crate::access::{NAME_TAKEN, TOO_MANY_TOKENS};
 use crate::values::joined;
 use crate::{AdminAccess, ApiToken, Error};
 
@@ -29,21 +27,6 @@ impl AdminAccess for Sqlite {
                 0 => Err(NAME_TAKEN),
                 _ => Ok(()),
             }
-        })
-        .await
-    }
-
-    async fn access_revoke(&self, host: &str, localpart: &str) -> Result<Vec<String>, Error> {
-        let jid = format!("{localpart}@{host}");
-        let name = [host.to_owned(), localpart.to_owned()];
-        self.write(move |connection| {
-            execute(connection, REVOKE_INVITATIONS, name)?;
-            execute(
-                connection,
-                REVOKE_ROOM_NAMES,
-                params![format!(" {jid}").into_bytes()],
-            )?;
-            all(connection, REVOKE_TOKENS, [jid], |row| row.get(0))
         })
         .await
     }

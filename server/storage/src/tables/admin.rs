@@ -16,14 +16,23 @@ use super::Table;
 use crate::owners::Export::{No, Yes};
 use crate::owners::OfAccount::{Erased, InCode, Kept, Removed};
 use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays, WithOwner};
-use crate::owners::Rows::{Address, Id};
+use crate::owners::Rows::{Address, Id, Where};
 use crate::owners::{EVIDENCE, FOR_ADMINISTRATORS, NOT_PERSONAL, WAITING};
 
-/// `id` is the hash of the token's secret. An empty `hosts` means all hosts.
+/// `id` is the hash of the token's secret. An empty `hosts` means all hosts. A removal keeps the rows, with a prefix
+/// in `created_by`. An erasure deletes them, because the name of a token may be that of its creator.
 pub(super) const API_TOKEN: Table = Table {
     name: "api_token",
     key: 1,
-    account: &[Removed(Address("created_by"))],
+    account: &[
+        Removed(Address("created_by")),
+        Erased(Where(
+            "name IN (WITH RECURSIVE family (name) AS (
+                 SELECT name FROM api_token WHERE created_by = 'removed account ' || {jid}
+                 UNION SELECT t.name FROM api_token t JOIN family f ON t.created_by = 'token ' || f.name)
+             SELECT name FROM family)",
+        )),
+    ],
     host: ByCode("admin/src/hosts/erase.rs"),
     export: No(FOR_ADMINISTRATORS),
     columns: &[
@@ -35,6 +44,8 @@ pub(super) const API_TOKEN: Table = Table {
         ("created_at", Integer),
         ("expires_at", Integer),
         ("can_pause", Integer),
+        ("masked_hosts", Text),
+        ("masked_expires_at", Integer),
     ],
 };
 

@@ -11,7 +11,7 @@ use super::ColumnType::{Bytes, Integer, Text};
 use super::{Table, admin, archive, pubsub, rooms};
 use crate::owners::Export::{No, Yes};
 use crate::owners::OfAccount::{Deleted, Erased, Expired, Kept, Removed};
-use crate::owners::OfHost::{ByCode, Column, Nothing, Stays, WithOwner};
+use crate::owners::OfHost::{ByCode, Column, Matching, Nothing, Stays, WithOwner};
 use crate::owners::Rows::{Address, Id, Where};
 use crate::owners::{
     BOOKKEEPING, FOR_ADMINISTRATORS, FOR_THIS_SERVER, NOT_PERSONAL, OF_OTHERS, WAITING,
@@ -288,16 +288,21 @@ pub const TABLES: &[Table] = &[
     admin::AUDIT_ENTRY,
     // Invitations and password reset links. `id` is a hash of the token. `account` is the inviter, or the account whose password
     // may be reset. `contact` has used the invitation, but is not the inviter's contact yet. `invitations.rs` explains
-    // the additional rows of a link for several people.
+    // the additional rows of a link for several people. A removal clears `creator_account` in the links that it pauses.
     Table {
         name: "invitation",
         key: 1,
         account: &[
             Removed(Id("account")),
             Removed(Id("creator_account")),
-            Erased(Where("localpart || '@' || host = {jid} OR contact = {jid}")),
+            Erased(Where(
+                "localpart || '@' || host = {jid} OR contact = {jid} OR created_by = 'removed account ' || {jid}",
+            )),
         ],
-        host: Column("host"),
+        host: Matching(
+            "host = {host}
+             OR (created_by LIKE 'removed account %' AND substr(created_by, {find}(created_by, '@') + 1) = {host})",
+        ),
         export: No(FOR_THIS_SERVER),
         columns: &[
             ("id", Text),

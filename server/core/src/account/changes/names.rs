@@ -402,7 +402,7 @@ pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: Accoun
 }
 
 impl AccountChanges {
-    /// Revokes the rights that refer to an account by name (console sessions, API tokens, hooks, JWTs), if `change` disables or
+    /// Ends the rights that refer to an account by name (console sessions, API tokens, hooks, JWTs), if `change` disables or
     /// removes it. This runs before the change is stored, so that a crash cannot leave rights to the name's next owner. A new
     /// password ends the reset links that the account has created, because whoever had the old one could log in through them.
     pub(super) async fn end_grants(
@@ -490,14 +490,14 @@ impl AccountChanges {
         }
         let tokens = storage.access_revoke(host, name).await?;
         if !tokens.is_empty() {
-            // Pause the hooks that were added with the revoked API tokens.
+            // Pause the hooks that were added with these API tokens.
             self.sessions.hooks.recheck_tokens().await;
         }
         for token in tokens {
             tracing::warn!(
                 token,
                 account = jid,
-                "API token revoked because its creator's account is removed"
+                "API token paused because its creator's account is removed"
             );
         }
         // Remove the added hooks that send their events to this address.

@@ -3,7 +3,7 @@
 //! Where a call needs a limit that does not matter to the test, it gets 9.
 
 use eider_storage::{
-    ApiToken, AuditEntry, Cause, Error, InvitationLimit, InvitationRecord, Revocation,
+    ApiToken, AuditEntry, Cause, Creator, Error, InvitationLimit, InvitationRecord, Revocation,
 };
 
 use super::*;
@@ -231,6 +231,58 @@ pub async fn grants_that_name_an_account_are_revoked(bench: &mut Bench) {
     assert_eq!(revoked, ["a", "b"]);
     assert!(s.invitation_get("one").await.unwrap().is_none());
     assert!(s.invitation_get("two").await.unwrap().is_some());
+
+    tokens_and_links_outlast_a_removal_but_no_erasure(s).await;
+}
+
+async fn tokens_and_links_outlast_a_removal_but_no_erasure(s: &Arc<dyn Storage>) {
+    let (root, jid) = (account(s, "root").await, "root@example.org");
+    let created_by = |name: &str, creator: &str| ApiToken {
+        created_by: creator.into(),
+        ..token(name, &["shop"])
+    };
+    let child = created_by("child", "token erased");
+    for one in [&created_by("erased", jid), &child, &created_by("own", jid)] {
+        s.token_add(one, 9).await.unwrap();
+    }
+    for (id, inviter) in [("adopted", None), ("erased", None), ("contact", Some(root))] {
+        let link = InvitationRecord {
+            creator: Some(Creator::account(jid, root)),
+            account: inviter,
+            ..invitations::invitation(id, root)
+        };
+        let added = s.invitation_add(&link, InvitationLimit::NONE).await;
+        assert_eq!(added, Ok(true));
+    }
+
+    s.access_revoke("example.org", "root").await.unwrap();
+    assert!(s.account_remove(root, &[], Cause::Request).await.unwrap());
+    let removed = "removed account root@example.org";
+    let paused = [
+        child,
+        created_by("erased", removed),
+        created_by("own", removed),
+    ];
+    assert_eq!(s.token_list(Some("shop"), "", 9).await.unwrap(), paused);
+    let all = s.token_list(None, "", 9).await.unwrap();
+    assert!(all.iter().all(|one| one.id != Creator::STAND_IN), "{all:?}");
+    let link = s.invitation_get("adopted").await.unwrap().unwrap();
+    assert_eq!(link.creator.unwrap().name, removed);
+    assert!(s.invitation_get("contact").await.unwrap().is_none());
+
+    let operator = Creator::named("system user");
+    assert!(s.token_adopt("hash of own", &operator.name).await.unwrap());
+    assert!(s.invitation_adopt("adopted", &operator).await.unwrap());
+    s.erasure_forget(jid, Cause::Request).await.unwrap();
+    let left = s.token_list(Some("shop"), "", 9).await.unwrap();
+    assert_eq!(left, [token("own", &["shop"])]);
+    assert!(s.invitation_get("adopted").await.unwrap().is_some());
+    assert!(s.invitation_get("erased").await.unwrap().is_none());
+
+    let of_erased_host = Creator::named("removed account root@gone");
+    let adopted = s.invitation_adopt("adopted", &of_erased_host).await;
+    assert_eq!(adopted, Ok(true));
+    assert_eq!(s.host_erase_step("gone", 9, Cause::Request).await, Ok(1));
 }
 
 pub async fn values_are_swapped_removed_and_erased_with_their_host(bench: &mut Bench) {
