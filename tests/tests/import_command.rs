@@ -7,6 +7,7 @@
 mod ended;
 mod group_rooms;
 mod guesses;
+mod open_rooms;
 mod pubsub_service;
 mod strangers;
 

@@ -50,6 +50,9 @@ pub struct Import {
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
+    /// Go on even if remote users can then join the open rooms of a server that kept them out
+    #[arg(long)]
+    open_rooms: bool,
     /// Also import accounts and rooms that were imported before and have been removed since, and give data and rights to accounts whose names users have chosen
     #[arg(long)]
     recreate: bool,

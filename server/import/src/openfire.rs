@@ -132,8 +132,10 @@ impl<'a> Reader<'a> {
 
     /// Handles a row in the first pass: saves the properties, password samples and rows that the second pass looks up.
     fn collect(&mut self, row: &Row) -> Outcome {
-        const PROPERTIES: [&str; 6] = [
+        const PROPERTIES: [&str; 8] = [
             "xmpp.domain",
+            "xmpp.server.socket.active",
+            "xmpp.server.permission",
             "passwordKey",
             "provider.auth.className",
             "conversation.roomArchiving",
@@ -179,6 +181,9 @@ impl<'a> Reader<'a> {
         self.host = domain
             .filter(|name| !name.is_empty())
             .ok_or(Error::HostNeeded)?;
+        if self.was_closed() {
+            self.sink.closed_host(&self.host);
+        }
         if !self
             .passwords
             .choose_key(self.properties.get("passwordKey"))
@@ -216,6 +221,13 @@ impl<'a> Reader<'a> {
             self.warn("the latest changes are only in the .log file beside the script. Stop Openfire, and import again")?;
         }
         Ok(())
+    }
+
+    /// Whether Openfire did not federate, or only with the servers on its allowlist. It reads any value but `true` as false.
+    fn was_closed(&self) -> bool {
+        let property = |name: &str| self.properties.get(name).map(|text| text.trim());
+        property("xmpp.server.socket.active").is_some_and(|text| !text.eq_ignore_ascii_case("true"))
+            || property("xmpp.server.permission") == Some("whitelist")
     }
 
     fn check_columns(&mut self, row: &Row) -> Result<(), Error> {

@@ -150,6 +150,9 @@ pub trait Sink {
         Ok(())
     }
 
+    /// Declares that a host did not federate, or only with listed servers. Most formats do not tell.
+    fn closed_host(&mut self, _host: &str) {}
+
     /// Declares that the source has a host's whole pubsub service, even if that is empty. Its nodes and items follow as records
     /// of the host.
     fn pubsub_service(&mut self, _host: &str, _domain: &str) -> Result<(), Error> {

@@ -14,6 +14,7 @@ mod absence;
 mod batches;
 mod checks;
 mod coverage;
+mod open_rooms;
 mod report;
 
 use std::collections::BTreeMap;
@@ -84,6 +85,8 @@ pub struct Staging {
     counts: BTreeMap<(String, Kind), Counts>,
     /// The hosts whose account source supplies shared groups.
     hosts_with_directory: Vec<String>,
+    /// The hosts that did not federate with every server.
+    closed_hosts: Vec<String>,
     /// The domain of each host's pubsub service, if the data has it.
     pubsub_services: BTreeMap<String, String>,
 }
@@ -136,6 +139,7 @@ impl Staging {
             source: 0,
             counts: BTreeMap::new(),
             hosts_with_directory: Vec::new(),
+            closed_hosts: Vec::new(),
             pubsub_services: BTreeMap::new(),
         })
     }
@@ -466,6 +470,10 @@ impl Sink for Staging {
             self.pubsub_services.insert(prepared, prepared_host(domain));
         }
         Ok(())
+    }
+
+    fn closed_host(&mut self, host: &str) {
+        self.closed_hosts.push(prepared_host(host));
     }
 
     fn private_past(&mut self, room: &Owner, until: i64) -> Result<(), Error> {

@@ -1,0 +1,40 @@
+//! Finds the rooms that anybody may join. The old server may have kept strangers out of them only by not federating.
+
+use super::Staging;
+use crate::record::{Fields, Record};
+use crate::sink::Error;
+
+impl Staging {
+    /// Whether a reader has called [`Sink::closed_host`](crate::Sink::closed_host) for this host.
+    pub fn was_closed(&self, host: &str) -> bool {
+        self.closed_hosts.iter().any(|closed| closed == host)
+    }
+
+    /// The sorted names of a service's rooms that need neither a membership nor a password.
+    pub fn open_rooms(&self, service: &str) -> Result<Vec<String>, Error> {
+        let sql = "SELECT name, json FROM owner JOIN record ON seq = head WHERE host = ? AND is_room ORDER BY name";
+        let mut query = self.db.prepare(sql)?;
+        let mut names = Vec::new();
+        for row in query.query_map([service], |row| <(String, String)>::try_from(row))? {
+            let (name, json) = row?;
+            let record: Record = serde_json::from_str(&json)?;
+            if matches!(record, Record::Room(room) if is_open(&room.config)) {
+                names.push(name);
+            }
+        }
+        Ok(names)
+    }
+}
+
+fn is_open(config: &Fields) -> bool {
+    let value = |field: &str| {
+        let values = config.get(&format!("muc#roomconfig_{field}"));
+        values
+            .and_then(|values| values.first())
+            .map_or("", String::as_str)
+    };
+    // Other servers keep the password of a room whose protection is switched off.
+    let has_password =
+        !value("roomsecret").is_empty() && !matches!(value("passwordprotectedroom"), "0" | "false");
+    !has_password && !matches!(value("membersonly"), "1" | "true")
+}
