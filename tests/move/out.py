@@ -22,6 +22,7 @@ BY_PROSODY = [
     r"^- \S*/(room|upload|last-activity)\b",
     r"^- \S*/user\[juliet\]/whole-vcard",
     r"^- \S*/user\[tybalt\]",
+    r"^\+ \S*/user\[tybalt\]",
     r"/account/@created",
     r"^- \S*/scram-credentials\[SCRAM-SHA-(256|512)\]",
     r"^- \S*/offline-messages/",

@@ -115,10 +115,18 @@ async fn prosody_gets_the_waiting_messages_that_no_archive_has() -> Result<()> {
         <message type='chat' to='cleo@localhost'><body>archived</body></message>"#;
     anna.send(messages.as_bytes()).await?;
     anna.barrier().await?;
+    run(&server, &["user", "disable", "cleo@localhost"]).await?;
 
     let export = server.directory.join("export");
     let path = export.to_string_lossy();
     run(&server, &["export", "--for", "prosody", &path]).await?;
+    // A disabled account keeps its name on Prosody, through keys that are not those of its password.
+    let cleo = std::fs::read_to_string(export.join("cleo@localhost.xml"))?;
+    let (_, keys) = cleo.split_once("\n<scram-credentials").context("no keys")?;
+    let (_, rest) = keys.split_once("<stored-key>").context("no stored key")?;
+    let (key, _) = rest.split_once('<').context("no end")?;
+    assert_eq!(cleo.matches(key).count(), 1, "{cleo}");
+
     let store = export.join("internal/localhost/offline");
     assert!(!store.join("cleo.list").exists());
     assert_eq!(mode(&store.join("bert.list"))?, 0o600);

@@ -2,6 +2,7 @@
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
+use eider_base::random;
 use eider_core::account::privacy::Lists;
 use eider_core::account::profile::vcard_for_strangers;
 use eider_core::roster::shared_groups::{HostGroups, merged_roster};
@@ -83,6 +84,13 @@ impl Export {
             }
         }
         out.element(&about, ns::PIE);
+        // Prosody's migrator copies the data of an account without keys, but leaves its name free for anybody. These keys come
+        // after the real ones, because an import uses the first.
+        let can_log_in = is_current && !record.disabled && record.credentials.sha1.is_some();
+        if self.reader == Reader::Prosody && !can_log_in {
+            let keys = unusable_sha1_keys(self.config.login.iterations);
+            out.element(&scram(ScramHash::Sha1, &keys), ns::PIE);
+        }
         if let Some(last) = &record.last_activity {
             let last = Element::new("last-activity", ns::EIDER_EXPORT)
                 .with_attr("stamp", datetime::format(last.at.0))
@@ -194,6 +202,16 @@ fn credentials(credentials: &Credentials) -> Vec<Element> {
     pairs
         .filter_map(|(hash, keys)| Some(scram(hash, keys.as_ref()?)))
         .collect()
+}
+
+/// Random keys, which match no password.
+fn unusable_sha1_keys(iterations: u32) -> ScramKeys {
+    ScramKeys {
+        salt: random::bytes::<16>().to_vec(),
+        iterations,
+        stored_key: random::bytes::<20>().to_vec(),
+        server_key: random::bytes::<20>().to_vec(),
+    }
 }
 
 /// The `scram-credentials` element for one hash. A password that clients normalise in different ways has several keys: the standard
