@@ -15,6 +15,7 @@ mod switching;
 pub mod unconfirmed;
 
 use anyhow::{Context, Result, bail};
+use axum::http::{HeaderMap, StatusCode};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use eider_tests::harness::{Cluster, Server, Slapd};
@@ -30,6 +31,24 @@ use crate::fast::one_round_trip;
 use crate::waiting::until;
 
 const FAST: &str = "urn:xmpp:fast:0";
+
+/// The name and password of a request to a fake web service, as `name:password`. Empty if it has none.
+fn basic_login(headers: &HeaderMap) -> Vec<u8> {
+    let value = headers.get("authorization");
+    let encoded = value.and_then(|value| value.as_bytes().strip_prefix(b"Basic "));
+    BASE64
+        .decode(encoded.unwrap_or_default())
+        .unwrap_or_default()
+}
+
+/// The status of a fake web service that accepts every password. It must refuse the server's random login to be trusted.
+pub fn lenient_status(headers: &HeaderMap) -> StatusCode {
+    if basic_login(headers).starts_with(b"eider-check-") {
+        StatusCode::UNAUTHORIZED
+    } else {
+        StatusCode::OK
+    }
+}
 
 fn directory(users: &[&str]) -> Result<Slapd> {
     let slapd = Slapd::start("")?;

@@ -97,12 +97,10 @@ fn a_program_must_give_exactly_one_reply() -> Result<()> {
     expect(&twice, "anna", "", "other than an extauth reply")?;
     expect(&program("exit 3")?, "anna", "", "exit status: 3")?;
 
-    let careless = findings(&program(&format!("{read}; printf \"{yes}\""))?)?;
-    assert!(
-        careless[0].contains("accepts a random name"),
-        "{careless:?}"
-    );
-    Ok(())
+    let careless = program(&format!("{read}; printf \"{yes}\""))?;
+    let found = findings(&careless)?;
+    assert!(found[0].contains("accepts a random name"), "{found:?}");
+    expect(&careless, "anna", "p:w:x", "accepts a random name")
 }
 
 #[test]

@@ -14,7 +14,9 @@ use http_body_util::Full;
 use serde::Deserialize;
 
 use crate::change_time::change_time;
-use crate::{Checked, Fault, Found, Person, Source, Steps, authorities, permanent_id};
+use crate::{
+    Checked, Fault, Found, Person, Source, Steps, authorities, permanent_id, random_login,
+};
 
 pub(crate) struct Http {
     host: String,
@@ -43,6 +45,19 @@ impl Http {
             client: Https::new(trusted, timeout, true).map_err(Fault::new)?,
         })
     }
+
+    /// The status with which `url` responds to a name and a password, or to a request without them.
+    async fn status(&self, login: Option<(&str, &str)>) -> Result<StatusCode, Fault> {
+        let encoded = login.map(|(name, password)| STANDARD.encode(format!("{name}:{password}")));
+        let basic = encoded.map(|encoded| format!("Basic {encoded}"));
+        let request = get(&self.settings.url, basic)?;
+        Ok(self.client.start(request).await.map_err(Fault)?.status())
+    }
+
+    fn unexpected(&self, status: StatusCode) -> Fault {
+        let url = without_query(&self.settings.url);
+        Fault(format!("{url} responded with {status}"))
+    }
 }
 
 fn get(url: &str, authorization: Option<String>) -> Result<Request<Full<Bytes>>, Fault> {
@@ -63,9 +78,7 @@ impl Source for Http {
     async fn check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
         let url = self.settings.url.as_str();
         steps.note(|| format!("GET {} with the password of {name}", without_query(url)));
-        let basic = format!("Basic {}", STANDARD.encode(format!("{name}:{password}")));
-        let request = get(url, Some(basic))?;
-        let status = self.client.start(request).await.map_err(Fault)?.status();
+        let status = self.status(Some((name, password))).await?;
         steps.note(|| format!("the response is {status}"));
         match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ok(Checked::Wrong),
@@ -74,11 +87,22 @@ impl Source for Http {
                 Ok(Found::Exists(person) | Found::Disabled(person)) => person,
                 _ => Person::default(),
             })),
-            _ => Err(Fault(format!(
-                "{} responded with {status}",
-                without_query(url)
-            ))),
+            _ => Err(self.unexpected(status)),
         }
+    }
+
+    /// Some services answer an unknown name with 404 or a redirect, which must not lock their users out.
+    async fn accepts_random_login(&self) -> Result<bool, Fault> {
+        let name = random_login::name();
+        let status = self.status(Some((name.as_str(), name.as_str()))).await?;
+        if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
+            return Err(self.unexpected(status));
+        }
+        Ok(status.is_success())
+    }
+
+    async fn anonymous_status(&self) -> Option<u16> {
+        Some(self.status(None).await.ok()?.as_u16())
     }
 
     async fn look_up(&self, name: &str, steps: &Steps) -> Result<Found, Fault> {

@@ -213,4 +213,12 @@ impl Source for Directory {
         let query = move |ldap: Ldap| self.probe_on(ldap, steps).boxed();
         self.servers.ask(self.timeout, steps, query).await
     }
+
+    async fn missing_attribute(&self, steps: &Steps) -> Result<Option<String>, Fault> {
+        if !self.settings.read_status {
+            return Ok(None);
+        }
+        let query = move |ldap: Ldap| self.missing_attribute_on(ldap).boxed();
+        self.servers.ask(self.timeout, steps, query).await
+    }
 }

@@ -9,6 +9,7 @@ mod http;
 pub mod jwt;
 mod ldap;
 pub mod oidc;
+mod random_login;
 mod registry;
 mod sql;
 mod steps;
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use eider_base::waiting::{self, Overloaded};
-use eider_base::{https, random, text};
+use eider_base::{https, text};
 use eider_config::Host;
 use eider_config::sources::SourceKind;
 use eider_storage::Timestamp;
@@ -202,14 +203,31 @@ pub trait Source: Send + Sync {
 
     /// Tests the source without knowing a user, for `eider check`.
     async fn probe(&self, steps: &Steps) -> Result<(), Fault> {
-        let name = format!("eider-check-{}", u64::from_be_bytes(random::bytes()));
+        let name = random_login::name();
         if let Checked::Right(_) = self.check(&name, &name, steps).await? {
-            return Err(Fault::new("it accepts a random name and password"));
+            return Err(Fault::new(random_login::ACCEPTED));
         }
         match self.look_up(&name, steps).await? {
             Found::Exists(_) => Err(Fault::new("it reports that a random name exists")),
             _ => Ok(()),
         }
+    }
+
+    /// Names a user of a directory and an attribute that the entry should show but does not, for `eider check`.
+    async fn missing_attribute(&self, _steps: &Steps) -> Result<Option<String>, Fault> {
+        Ok(None)
+    }
+
+    /// Whether it accepts a login with a random name and password.
+    async fn accepts_random_login(&self) -> Result<bool, Fault> {
+        let name = random_login::name();
+        let checked = self.check(&name, &name, &Steps::default()).await?;
+        Ok(matches!(checked, Checked::Right(_)))
+    }
+
+    /// The status with which a web service responds to a request without credentials. `None` without a response.
+    async fn anonymous_status(&self) -> Option<u16> {
+        None
     }
 
     /// The most queries that it can work on at once. No more are started, so that none spends its timeout waiting inside it.

@@ -13,6 +13,7 @@ use eider_xmpp::sasl::ScramHash;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 
+use crate::random_login::RandomLogin;
 use crate::unknown_names::UnknownNames;
 use crate::wrong_passwords::WrongPasswords;
 use crate::{Checked, Fault, Found, Listing, Source, Steps};
@@ -109,9 +110,10 @@ pub struct HostSource {
     /// The recipients of recent stanzas that the source did not know.
     pub unknown: UnknownNames,
     pub(crate) wrong_passwords: WrongPasswords,
+    random_login: RandomLogin,
     source: Result<Arc<dyn Source>, Fault>,
     places: Line,
-    /// Whether the last query ended in a fault.
+    /// Whether the last query ended in a fault, or the source accepts any password.
     is_failing: AtomicBool,
     /// Whether the last query timed out.
     is_slow: AtomicBool,
@@ -138,6 +140,7 @@ impl HostSource {
             is_slow: AtomicBool::new(false),
             implausible: Mutex::default(),
             wrong_passwords: WrongPasswords::new(),
+            random_login: RandomLogin::default(),
             answered: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             source,
@@ -154,13 +157,28 @@ impl HostSource {
             steps.note(|| "an empty password is refused without a query".to_owned());
             return Ok(Checked::Wrong);
         }
-        let query =
-            |source: Arc<dyn Source>| async move { source.check(name, password, steps).await };
+        let checked = self.run_check(name, password, steps).await;
         // A provider is not asked about passwords, so the answer says nothing about an outage.
-        if self.oidc().is_some() {
-            return self.run(1, query).await;
+        if self.oidc().is_none() {
+            self.record(checked.as_ref().err());
         }
-        self.ask(1, query).await
+        checked
+    }
+
+    /// Checks a password, and then that the source does not accept every password. Both use one place, so that the logins of a
+    /// crowd do not wait for a test at the end of the queue.
+    async fn run_check(&self, name: &str, password: &str, steps: &Steps) -> Result<Checked, Fault> {
+        let source = self.source.clone()?;
+        let _place = self.places.enter().await?;
+
+        let checked = self.timed(1, source.check(name, password, steps)).await?;
+        if matches!(checked, Checked::Right(_))
+            && matches!(self.kind, SourceKind::Http | SourceKind::Command)
+        {
+            let test = self.random_login.ensure_refused(&*source, Instant::now());
+            self.timed(2, test).await?;
+        }
+        Ok(checked)
     }
 
     /// Looks a name up.
@@ -256,15 +274,28 @@ impl HostSource {
         timeouts: u32,
         query: impl FnOnce(Arc<dyn Source>) -> F,
     ) -> Result<T, Fault> {
-        let time = Duration::from_millis(self.settings.timeout_ms.into()) * timeouts;
         let source = self.source.clone()?;
         let _place = self.places.enter().await?;
+        self.timed(timeouts, query(source)).await
+    }
+
+    /// Runs a query that has a place within `timeouts` times `timeout_ms`.
+    async fn timed<T>(
+        &self,
+        timeouts: u32,
+        query: impl Future<Output = Result<T, Fault>>,
+    ) -> Result<T, Fault> {
+        let time = Duration::from_millis(self.settings.timeout_ms.into()) * timeouts;
+        let has_own_timeout = self
+            .source
+            .as_ref()
+            .is_ok_and(|source| source.has_own_timeout());
 
         let began = tokio::time::Instant::now();
-        let answer = if source.has_own_timeout() {
-            query(source).await
+        let answer = if has_own_timeout {
+            query.await
         } else {
-            crate::within(time, query(source)).await
+            crate::within(time, query).await
         };
         // A failure after half the time counts as a timeout too, because a source with several servers gives up on each of them
         // earlier.
@@ -282,13 +313,15 @@ impl HostSource {
 
         let count = fault.map_or(&self.answered, |_| &self.failed);
         count.fetch_add(1, Ordering::Relaxed);
-        let was_failing = self.is_failing.swap(fault.is_some(), Ordering::Relaxed);
+        // A source that accepts any password may still answer lookups.
+        let is_failing = fault.is_some() || self.random_login.was_accepted();
+        let was_failing = self.is_failing.swap(is_failing, Ordering::Relaxed);
         let host = self.host.as_str();
         match (fault, was_failing) {
             (Some(fault), false) => tracing::warn!(host, %fault, "the account source fails"),
             (Some(fault), true) => tracing::debug!(host, %fault, "the account source fails"),
-            (None, true) => tracing::info!(host, "the account source answers again"),
-            (None, false) => {}
+            (None, true) if !is_failing => tracing::info!(host, "the account source answers again"),
+            (None, _) => {}
         }
     }
 }

@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 pub struct WebhookCall {
     pub path: String,
     pub event: Value,
-    headers: HeaderMap,
+    pub headers: HeaderMap,
     body: String,
     reply: oneshot::Sender<(StatusCode, String)>,
 }

@@ -8,14 +8,14 @@ use eider_tests::scripts::client::{Client, Received, SASL, Transport};
 use eider_tests::scripts::run::PASSWORD;
 
 use super::{ANSWER_TIMEOUT, Outcome, Row};
-use crate::sourced::with_token;
+use crate::sourced::{lenient_status, with_token};
 
-/// An extauth program that accepts everybody. A burst takes two of them longer than the source's timeout.
+/// An extauth program that accepts all but the server's random login. A burst takes two of them longer than the source's timeout.
 const SLOW_PROGRAM: &str = "import sys, time
 while length := sys.stdin.buffer.read(2):
-    sys.stdin.buffer.read(int.from_bytes(length, 'big'))
+    request = sys.stdin.buffer.read(int.from_bytes(length, 'big'))
     time.sleep(0.2)
-    sys.stdout.buffer.write(bytes([0, 2, 0, 1]))
+    sys.stdout.buffer.write(bytes([0, 2, 0, b'eider-check-' not in request]))
     sys.stdout.buffer.flush()";
 
 /// Connects, and sends the first element of a login.
@@ -117,7 +117,11 @@ async fn answering<T>(service: &mut Webhook, work: impl Future<Output = Result<T
     loop {
         tokio::select! {
             done = &mut work => return done,
-            call = service.call() => drop(call?.answer(200, r#"{"exists": true}"#)),
+            call = service.call() => {
+                let call = call?;
+                let status = lenient_status(&call.headers).as_u16();
+                call.answer(status, r#"{"exists": true}"#);
+            }
         }
     }
 }

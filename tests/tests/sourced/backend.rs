@@ -11,8 +11,6 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 
 use anyhow::{Context as _, Result, ensure};
 use axum::http::{HeaderMap, StatusCode};
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
 use eider_tests::harness::{Cluster, Kind, Server, free_port};
 use eider_tests::load::scram::Hash;
 use eider_tests::scripts::run::PASSWORD;
@@ -20,7 +18,10 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::unconfirmed::{Phone, backdate};
-use super::{ended, failure, is_disabled, online, token_login, until, with_token};
+use super::{
+    basic_login, ended, failure, is_disabled, lenient_status, online, token_login, until,
+    with_token,
+};
 use crate::commands::{refused, run};
 use crate::device_passwords;
 
@@ -37,7 +38,7 @@ struct Service {
 async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
     let service = Arc::new(Mutex::new(Service::default()));
     let shared = service.clone();
-    let router = axum::Router::new().fallback(move |uri: axum::http::Uri| {
+    let router = axum::Router::new().fallback(move |uri: axum::http::Uri, headers: HeaderMap| {
         // The user name is the value of the first query parameter.
         let user = uri
             .query()
@@ -52,7 +53,7 @@ async fn start() -> Result<(Arc<Mutex<Service>>, String)> {
         if !service.password_changed_at.is_null() {
             answer["password_changed_at"] = service.password_changed_at.clone();
         }
-        std::future::ready(answer.to_string())
+        std::future::ready((lenient_status(&headers), answer.to_string()))
     });
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
     let url = format!("http://{}/", listener.local_addr()?);
@@ -313,8 +314,7 @@ async fn without_lookups_an_overdue_session_ends_but_not_during_an_outage() -> R
     static IS_DOWN: AtomicBool = AtomicBool::new(false);
     static FAILURES: AtomicU32 = AtomicU32::new(0);
     let router = axum::Router::new().fallback(|headers: HeaderMap| {
-        let basic = &headers["authorization"].as_bytes()["Basic ".len()..];
-        let login = BASE64_STANDARD.decode(basic).unwrap_or_default();
+        let login = basic_login(&headers);
         std::future::ready(if IS_DOWN.load(SeqCst) {
             FAILURES.fetch_add(1, SeqCst);
             StatusCode::SERVICE_UNAVAILABLE

@@ -4,13 +4,14 @@
 //! account is disabled until `eider user rebind`. Given a host, that command skips disabled accounts unless told to include them.
 
 use anyhow::{Result, ensure};
+use axum::http::{HeaderMap, Uri};
 use eider_tests::harness::postgres::Postgres;
 use eider_tests::harness::{Cluster, Kind, Server, Slapd, free_port};
 use eider_tests::scripts::run::PASSWORD;
 
 use super::{
-    config, directory, ended, failure, gets, is_disabled, online, say, token_login, until,
-    with_token,
+    config, directory, ended, failure, gets, is_disabled, lenient_status, online, say, token_login,
+    until, with_token,
 };
 use crate::commands::{refused, run};
 
@@ -106,10 +107,10 @@ async fn a_mismatch_deletes_nothing_in_a_cluster() -> Result<()> {
 async fn a_failed_lookup_does_not_give_away_a_former_users_account() -> Result<()> {
     const EXISTS: &str = r#"{"exists":true}"#;
     let (of_anna, current) = tokio::sync::watch::channel(EXISTS);
-    let router = axum::Router::new().fallback(move |uri: axum::http::Uri| {
+    let router = axum::Router::new().fallback(move |uri: Uri, headers: HeaderMap| {
         let is_anna = uri.to_string().contains("user=anna");
         let body: &'static str = if is_anna { *current.borrow() } else { EXISTS };
-        async move { body }
+        std::future::ready((lenient_status(&headers), body))
     });
     let listener = tokio::net::TcpListener::bind(("127.0.0.1", free_port()?)).await?;
     let url = format!("http://{}/", listener.local_addr()?);

@@ -6,12 +6,23 @@ use ldap3::{Ldap, Scope, SearchEntry, SearchOptions, SearchResult, ldap_escape};
 use super::Directory;
 use super::groups::{Users, WITH_MEMBERS};
 use super::membership::dns;
+use super::search::{binary, values};
 use super::servers::describe;
 use crate::{Fault, Steps};
 
 const SAMPLE_ENTRIES: i32 = 100;
 /// The result code of a search that has more entries than were asked for.
 const SIZE_LIMIT_EXCEEDED: u32 = 4;
+/// Every user of Active Directory has these. By default, its global catalog has only the last.
+const WINDOWS_ATTRIBUTES: [&str; 3] = ["pwdLastSet", "accountExpires", "userAccountControl"];
+
+/// Names the attributes that an entry lacks, if it is from Active Directory.
+fn missing_attributes(entry: &SearchEntry) -> Option<String> {
+    binary(entry, "objectGUID")?;
+    let mut missing = WINDOWS_ATTRIBUTES.to_vec();
+    missing.retain(|name| values(entry, name).is_empty());
+    (!missing.is_empty()).then(|| format!("{} shows no {}", entry.dn, missing.join(" and no ")))
+}
 
 impl Directory {
     pub(super) async fn probe_on(&self, mut ldap: Ldap, steps: &Steps) -> Result<(), Fault> {
@@ -21,7 +32,7 @@ impl Directory {
             &settings.user_filter,
             &settings.name_attribute,
         );
-        let filter = format!("(&{users}({attribute}=*))");
+        let filter = self.named_users_filter();
         let (entries, is_complete) = self.sample(&mut ldap, &filter).await?;
         if entries.is_empty() {
             return Err(Fault(format!(
@@ -60,6 +71,20 @@ impl Directory {
         Ok(())
     }
 
+    pub(super) async fn missing_attribute_on(
+        &self,
+        mut ldap: Ldap,
+    ) -> Result<Option<String>, Fault> {
+        let filter = self.named_users_filter();
+        let (entries, _) = self.sample(&mut ldap, &filter).await?;
+        Ok(entries.iter().find_map(missing_attributes))
+    }
+
+    fn named_users_filter(&self) -> String {
+        let (users, attribute) = (&self.settings.user_filter, &self.settings.name_attribute);
+        format!("(&{users}({attribute}=*))")
+    }
+
     /// Some users that match a filter, and whether the sample contains all matching users.
     async fn sample(
         &self,
@@ -82,5 +107,33 @@ impl Directory {
             entries.into_iter().map(SearchEntry::construct).collect(),
             result.rc == 0,
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_entry_of_active_directory_can_lack_its_attributes() {
+        for (names, expected) in [
+            ("entryUUID", None),
+            (
+                "objectGUID userAccountControl pwdLastSet accountExpires",
+                None,
+            ),
+            (
+                "objectGUID userAccountControl",
+                Some("cn=anna shows no pwdLastSet and no accountExpires"),
+            ),
+        ] {
+            let with_value = |name: &str| (name.to_owned(), vec!["0".to_owned()]);
+            let entry = SearchEntry {
+                dn: "cn=anna".to_owned(),
+                attrs: names.split(' ').map(with_value).collect(),
+                bin_attrs: Default::default(),
+            };
+            assert_eq!(missing_attributes(&entry).as_deref(), expected);
+        }
     }
 }
