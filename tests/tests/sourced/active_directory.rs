@@ -39,6 +39,13 @@ async fn binary_ids_and_expired_lockouts_are_recognised() -> Result<()> {
         ensure!(printed.contains(id), "{printed}");
     }
 
+    // Like the global catalog, this directory has no `pwdLastSet`.
+    let findings = server.json_rows(&["check", "--no-dns"])?;
+    let has_finding = findings
+        .iter()
+        .any(|one| one["id"] == "source-attribute-missing");
+    ensure!(has_finding, "{findings:?}");
+
     // Eider does not read `pwdStartTime`, which makes the directory refuse the right password.
     slapd.set("anna", "pwdStartTime", Some("20991231000000Z"))?;
     slapd.set("anna", COMPUTED, Some("16"))?;

@@ -38,6 +38,16 @@ const GROUP_SKIPPED: Kind = Kind {
     remedy: "rename or split the group, or exclude it with `group_filter`; `eider group sync {host}` lists all of them",
 };
 
+const ATTRIBUTE_MISSING: Kind = Kind {
+    id: "source-attribute-missing",
+    severity: Severity::Warning,
+    symptom: Symptom::Authentication,
+    what: "the directory of {host} does not show the status of all users: {reason}",
+    effect: "a new password may not end a user's logins, and an expired or disabled user may stay logged in",
+    remedy: "use a domain controller's port 636 and let the service account read these attributes; for the global catalog, \
+             replicate `pwdLastSet` and `accountExpires` to it",
+};
+
 const UNENCRYPTED: Kind = Kind {
     id: "source-unencrypted",
     severity: Severity::Warning,
@@ -47,7 +57,13 @@ const UNENCRYPTED: Kind = Kind {
     remedy: "use `ldaps://`, `starttls = true` or `https://`",
 };
 
-pub const KINDS: &[&Kind] = &[&FAILING, &GROUPS_FAILING, &GROUP_SKIPPED, &UNENCRYPTED];
+pub const KINDS: &[&Kind] = &[
+    &FAILING,
+    &GROUPS_FAILING,
+    &GROUP_SKIPPED,
+    &ATTRIBUTE_MISSING,
+    &UNENCRYPTED,
+];
 
 /// Tests the sources of all hosts at the same time.
 pub(super) async fn check(server: &dyn Server, config: &Config) -> Vec<Finding> {
@@ -73,6 +89,7 @@ async fn of_host(server: &dyn Server, config: &Config, host: &Host) -> Vec<Findi
         (&FAILING, tested.problem),
         (&GROUPS_FAILING, tested.groups_problem),
         (&GROUP_SKIPPED, tested.skipped_group),
+        (&ATTRIBUTE_MISSING, tested.missing_attribute),
         (&UNENCRYPTED, is_unencrypted(host).then(String::new)),
     ];
     let findings = problems.into_iter().filter_map(|(kind, reason)| {

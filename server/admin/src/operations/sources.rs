@@ -65,6 +65,8 @@ pub struct SourceTested {
     pub groups_problem: Option<String>,
     /// The first of its groups that cannot be copied, with the reason.
     pub skipped_group: Option<String>,
+    /// A user of Active Directory, and the attributes that the entry does not show.
+    pub missing_attribute: Option<String>,
 }
 
 /// Opens the host's source with new connections, so that a test also shows the steps of connecting.
@@ -245,6 +247,11 @@ impl SourceTest {
                 Ok(groups) => tested.skipped_group = first_problem(&groups.unwrap_or_default()),
                 Err(fault) => tested.groups_problem = Some(fault.0),
             }
+        }
+        if tested.problem.is_none() {
+            let query =
+                |source: Arc<dyn Source>| async move { source.missing_attribute(steps).await };
+            tested.missing_attribute = source.ask(1, query).await.unwrap_or_default();
         }
         // To detect unusable password hashes in an SQL source, look up the administrators as samples. Its query cannot list users.
         if let Some(host) = config.host(&self.host)
