@@ -6,10 +6,10 @@ import { deviceOf, equals, people, REPOSITORY } from "./support/devices.js";
 import { daemon, Eider, eventually, run } from "./support/servers.js";
 
 const BOT = "bot@localhost";
-const page = readFileSync(`${REPOSITORY}/docs/integrate/bot.md`, "utf8").replaceAll(
-  "example.org",
-  "localhost",
-);
+const SECRET = `whsec_${"eHh4".repeat(8)}`;
+const page = readFileSync(`${REPOSITORY}/docs/integrate/bot.md`, "utf8")
+  .replaceAll("example.org", "localhost")
+  .replaceAll("replace-with-the-secret", SECRET);
 const block = (language) => page.match(new RegExp(`\`\`\`${language}\\n(.*?)\`\`\``, "s"))[1];
 
 // The second answer is one byte too long for a file.
@@ -26,7 +26,7 @@ const { stdout } = await run(server.words[0], [
 ]);
 daemon(`${server.directory}/bot.log`, ["python3", "-c", block("python")], {
   API_TOKEN: stdout.trim(),
-  HOOK_SECRET: page.match(/secret = "(.*?)"/)[1],
+  HOOK_SECRET: SECRET,
   SSL_CERT_FILE: `${server.directory}/data/ca.pem`,
 });
 await eventually(() => server.command("hook", "test", "assistant"), 300);

@@ -9,10 +9,13 @@ use std::str::Chars;
 use anyhow::{Context, Result, ensure};
 use clap::Parser as _;
 use eider_cli::Cli;
-use eider_tests::harness::{self, isolated, repository, temporary_directory};
+use eider_tests::harness::{self, WEBHOOK_SECRET, isolated, repository, temporary_directory};
 
 /// The language given to an indented code block, which cannot name one.
 const INDENTED: &str = "indented";
+
+/// Stands for a secret that the reader must create. Eider refuses it.
+const PLACEHOLDER: &str = "\"replace-with-the-secret\"";
 
 /// A line of a page, with its number counted from 1.
 type Line = (usize, String);
@@ -214,8 +217,16 @@ fn configuration_examples_are_valid() -> Result<()> {
         for block in page.blocks.iter().filter(|block| block.language == "toml") {
             checked += 1;
             let lines: Vec<&str> = block.lines.iter().map(|line| line.1.as_str()).collect();
-            if let Err(error) = check_configuration(&lines.join("\n")) {
+            let pasted = lines.join("\n");
+            let completed = pasted.replace(PLACEHOLDER, &format!("{WEBHOOK_SECRET:?}"));
+            if let Err(error) = check_configuration(&completed) {
                 faults.push(format!("{}:{}: {error:#}", page.name, block.start));
+            }
+            if pasted != completed && check_configuration(&pasted).is_ok() {
+                faults.push(format!(
+                    "{}:{}: the placeholder works",
+                    page.name, block.start
+                ));
             }
         }
     }

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod hosts;
+mod placeholders;
 mod storage;
 
 use std::collections::BTreeSet;
@@ -33,6 +34,7 @@ pub(crate) fn problems(config: &Config, place: impl Fn(&str) -> String) -> Vec<P
     crate::commands::validate(config, &mut found);
     crate::declared::validate(config, &mut found);
     crate::alerts::validate(config, &mut found);
+    placeholders::validate(config, &mut found);
     found.accounts("spam.open_accounts", &config.spam.open_accounts);
     limits(config, &mut found);
     streams(config, &mut found);

@@ -15,7 +15,6 @@ use crate::uploads::bench::Browser;
 use crate::waiting::until;
 
 const PAGE: &str = include_str!("../../../docs/integrate/bot.md");
-const PAGE_SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 const ENABLE_PUSH: &str = "<enable xmlns='urn:xmpp:push:0' jid='localhost' node='n'><x xmlns='jabber:x:data' type='submit'>\
     <field var='service'><value>webhook</value></field><field var='device_id'><value>phone</value></field></x></enable>";
 
@@ -26,6 +25,7 @@ fn example(language: &str, port: u16) -> Result<String> {
         .find_map(|part| part.strip_prefix(language));
     let block = block.context("no such code block")?;
     Ok(block
+        .replace("replace-with-the-secret", WEBHOOK_SECRET)
         .replace("8080", &port.to_string())
         .replace("example.org", "localhost"))
 }
@@ -40,7 +40,7 @@ async fn start_bot(server: &Server, port: u16) -> Result<Child> {
     let bot = Command::from(isolated("python3"))
         .args(["-c", program.as_str()])
         .env("API_TOKEN", token)
-        .env("HOOK_SECRET", PAGE_SECRET)
+        .env("HOOK_SECRET", WEBHOOK_SECRET)
         .env("SSL_CERT_FILE", &server.authority)
         .kill_on_drop(true)
         .spawn()?;
