@@ -194,6 +194,10 @@ pub struct AccountStatus {
     pub absent_since: Option<Timestamp>,
 }
 
+/// Whether the account `a` has been used or imported.
+pub(crate) const IS_IN_USE: &str = "coalesce(a.last_login, a.last_at) IS NOT NULL
+    OR EXISTS (SELECT 1 FROM imported_mark m WHERE m.owner = a.id)";
+
 /// The index of an account's [`OwnPassword`]. Credentials without keys have four bytes.
 macro_rules! own_password {
     () => {

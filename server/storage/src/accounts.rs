@@ -1,9 +1,10 @@
 //! Accounts and their SCRAM keys (RFC 5802, RFC 7677), last activity (XEP-0012).
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use async_trait::async_trait;
 
+use crate::account_status::IS_IN_USE;
 use crate::sql::{Sql, statement};
 use crate::{
     AccountFilter, AccountId, AccountOrigin, AccountStatus, ArchivePreferences, BlockList, Cause,
@@ -154,6 +155,21 @@ pub trait Accounts: Sql {
             format!("SELECT localpart FROM account WHERE host = $1 AND localpart {is_listed}");
         let rows = self.select(statement!(sql, host, localparts)).await?;
         rows.all(|row| row.get(0))
+    }
+
+    /// Those of these bare JIDs whose account on the host is *in use*: it has logged in, or was imported from another server.
+    async fn account_in_use(&self, host: &str, jids: &[&str]) -> Result<HashSet<String>, Error> {
+        let is_listed = self.dialect().is_among("$2");
+        let sql = format!(
+            "SELECT localpart || '@' || host FROM account a WHERE host = $1 AND localpart {is_listed} AND ({IS_IN_USE})"
+        );
+        let names = jids.iter().filter_map(|jid| jid.split_once('@'));
+        let localparts = Vec::from_iter(names.map(|(localpart, _)| localpart.to_owned()));
+        let rows = self
+            .select(statement!(sql, host, localparts.as_slice()))
+            .await?;
+        let found: Vec<String> = rows.all(|row| row.get(0))?;
+        Ok(HashSet::from_iter(found))
     }
 
     /// Totals that are at least as high as these accounts' delivery debts, read together. An account with

@@ -305,9 +305,15 @@ async fn interrupted_qr_codes_are_all_printed_by_sending_the_form_again() -> Res
     let url = database.database("eider")?;
     let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
     let server = Server::start(Kind::Eider, &storage)?;
-    for name in ["anna", "bert"] {
+    for name in ["anna", "bert", "carl"] {
         run(&server, &format!("user add {name}@localhost"), PASSWORD).await?;
     }
+    // Carl is from another server, so he gets no code.
+    database.sql(
+        "eider",
+        "INSERT INTO imported_mark (owner, key, digest, pass)
+         SELECT id, 'password', 'x', 1 FROM account WHERE localpart = 'carl'",
+    )?;
     let admin = Browser::log_in(&server, "").await?;
     database.sql(
         "eider",
@@ -326,6 +332,7 @@ async fn interrupted_qr_codes_are_all_printed_by_sending_the_form_again() -> Res
         page.contains("anna@localhost") && page.contains("bert@localhost"),
         "{page}"
     );
+    ensure!(!page.contains("carl@localhost"), "{page}");
     // Once the cards have been shown, they are kept.
     let edited = form.with(&[("language", "de")]);
     let page = edited.send(&admin, 422).await?.body;

@@ -77,13 +77,13 @@ pub(super) async fn form(visit: &Visit) -> Result<TaskForm, Failure> {
             .help("Cards that were already handed out then no longer work."),
     ];
     let summary = "Everybody who has never logged in gets a personal code for choosing a password, unless they \
-                   still have a valid one.";
+                   still have a valid one, or their account was imported from another server.";
     Ok(TaskForm::new("Print QR codes", summary, fields).submit("Create codes"))
 }
 
-/// Whether an account gets a code. A code gives control of its account, so used accounts and administrators get none.
-fn needs_code(visit: &Visit, info: &AccountInfo) -> bool {
-    let is_unused = info.last_login.is_none() && info.last_seen.is_none();
+/// Whether an account gets a code. A code gives control of its account, so accounts in use and administrators get none.
+fn needs_code(visit: &Visit, info: &AccountInfo, in_use: &HashSet<String>) -> bool {
+    let is_unused = !in_use.contains(&info.account);
     is_unused && info.enabled && info.source == "local" && visit.role(&info.account).is_none()
 }
 
@@ -113,7 +113,7 @@ async fn sheets(
     }
     if entered.is_on("ungrouped") {
         let list = UserList {
-            host: Some(host),
+            host: Some(host.clone()),
             limit: CODES_MAX as u32 + 1,
             ..UserList::default()
         };
@@ -126,8 +126,15 @@ async fn sheets(
         people.retain(|one| !grouped.contains(&one.account));
         sheets.push(("No group".to_owned(), people));
     }
+    let everybody = sheets.iter().flat_map(|(_, people)| people);
+    let addresses = Vec::from_iter(everybody.map(|one| one.account.as_str()));
+    let in_use = visit
+        .commands
+        .storage
+        .account_in_use(&host, &addresses)
+        .await?;
     for (_, people) in &mut sheets {
-        people.retain(|one| needs_code(visit, one));
+        people.retain(|one| needs_code(visit, one, &in_use));
         people.sort_by_key(|one| one.name.clone());
     }
     sheets.retain(|(_, people)| !people.is_empty());

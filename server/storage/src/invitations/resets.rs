@@ -4,13 +4,11 @@
 //! account is in use, because whoever had the old password may have created it.
 
 use crate::AccountId;
+use crate::account_status::IS_IN_USE;
 use crate::sql::{Dialect, Statement, statement};
 
 /// Follows a link's id in the id of its spared row.
 const SUFFIX: &str = "/spared";
-/// Whether the account `a` has been used or imported.
-const IS_IN_USE: &str = "coalesce(a.last_login, a.last_at) IS NOT NULL
-    OR EXISTS (SELECT 1 FROM imported_mark m WHERE m.owner = a.id)";
 /// Whether the account `a` has private data. Contacts from shared groups do not count, because the new accounts of a spreadsheet
 /// have them too.
 const HAS_DATA: &str = "EXISTS (SELECT 1 FROM archive r WHERE r.owner = a.id)

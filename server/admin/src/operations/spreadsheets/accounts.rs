@@ -26,14 +26,15 @@ const PEOPLE_PER_QUERY: usize = 500;
 pub(super) struct ExistingAccount {
     /// Its assigned name, which is empty if it has none or its user chose it.
     pub name: String,
-    pub has_logged_in: bool,
+    /// Whether it has logged in, or was imported from another server.
+    pub is_in_use: bool,
     /// Whether its user chose its user name, which may therefore be the one that the list means for somebody else.
     pub is_self_named: bool,
     is_disabled: bool,
     id: AccountId,
 }
 
-/// What has happened to an earlier account of an address.
+/// The fate of an address's earlier account.
 #[derive(Clone, Copy, Default)]
 struct Past {
     /// Whether a group's room had banned it.
@@ -55,12 +56,29 @@ async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount
     let name = profile.name.filter(|_| !profile.is_name_chosen);
     Ok(Some(ExistingAccount {
         name: name.unwrap_or_default(),
-        has_logged_in: summary.status.last_login.is_some(),
-        // `find_self_named` sets it for many accounts at once.
+        // `find_in_use` and `find_self_named` set these two for many accounts at once.
+        is_in_use: false,
         is_self_named: false,
         is_disabled: summary.disabled,
         id: summary.id,
     }))
+}
+
+/// All accounts are on one host.
+async fn find_in_use(
+    context: &Context,
+    all: &mut HashMap<String, ExistingAccount>,
+) -> Result<(), Failure> {
+    let addresses = Vec::from_iter(all.keys().map(String::as_str));
+    let Some(first) = addresses.first() else {
+        return Ok(());
+    };
+    let host = context.account(first)?.host;
+    let in_use = context.storage().account_in_use(&host, &addresses).await?;
+    for (address, account) in all {
+        account.is_in_use = in_use.contains(address);
+    }
+    Ok(())
 }
 
 async fn find_self_named(
@@ -130,6 +148,7 @@ pub(super) async fn identify(
         sheet.warnings.extend(warning);
         sheet.people.push(person);
     }
+    find_in_use(context, &mut all).await?;
     find_self_named(context, &mut all).await?;
     Ok(all)
 }
@@ -252,6 +271,8 @@ pub(super) struct HostAccounts {
     pub all: BTreeMap<String, AccountInfo>,
     /// Those that administer any host.
     pub administrators: HashSet<String>,
+    /// Those that have logged in, or were imported from another server.
+    pub in_use: HashSet<String>,
 }
 
 impl HostAccounts {
@@ -291,6 +312,8 @@ impl HostAccounts {
                 administrators.insert(jid.as_str().to_owned());
             }
         }
+        let addresses = Vec::from_iter(all.iter().map(|info| info.account.as_str()));
+        let in_use = context.storage().account_in_use(host, &addresses).await?;
         let all = all
             .into_iter()
             .map(|info| (info.account.clone(), info))
@@ -298,6 +321,7 @@ impl HostAccounts {
         Ok(Self {
             all,
             administrators,
+            in_use,
         })
     }
 }

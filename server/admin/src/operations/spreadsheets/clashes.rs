@@ -62,7 +62,7 @@ impl Clashes {
             let joined = person.groups.iter().find(|name| !own.contains(name))?;
             let state = match own.iter().find(|name| !person.groups.contains(name)) {
                 Some(other) => format!("in {other}"),
-                None if own.is_empty() && account.has_logged_in => "in use".to_owned(),
+                None if own.is_empty() && account.is_in_use => "in use".to_owned(),
                 None => return None,
             };
             let text = format!(

@@ -163,16 +163,11 @@ impl<'a> Matching<'a> {
 
     /// Whether a row might be a *namesake*: another person with the same name as the account's owner. That is suspected if the
     /// row was matched only by name and is listed in a group that continues none of the account's groups. In addition, the
-    /// account must either leave one of its groups, or have no group although it has been used.
+    /// account must either leave one of its groups, or have no group although it is in use.
     fn may_be_namesake(&self, person: &Person) -> bool {
-        let Some(info) = self
-            .accounts
-            .all
-            .get(&person.account)
-            .filter(|_| person.is_found_by_name)
-        else {
+        if !person.is_found_by_name || !self.accounts.all.contains_key(&person.account) {
             return false;
-        };
+        }
         let own = self.groups_of(&person.account);
         let successors = own
             .iter()
@@ -182,7 +177,7 @@ impl<'a> Matching<'a> {
             .filter(|name| self.listed[*name].contains(&person.account))
             .count();
         // An interrupted import can leave behind an unused account without a group, which is no reason for suspicion.
-        let is_used = info.last_login.is_some() || info.last_seen.is_some();
+        let is_used = self.accounts.in_use.contains(&person.account);
         staying_in < person.groups.len() && (staying_in < own.len() || (own.is_empty() && is_used))
     }
 

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use eider_storage::{
     AccountFilter, AccountId, AccountOrigin, AccountSource, Cause, ContactPolicy, DisabledBy,
-    Expect, InvitationLimit, InvitationRecord, RosterItem, StatusUpdate, Storage, StrangerAttempt,
-    StrangerVerdict, Subscription, Trust,
+    Expect, ImportMark, InvitationLimit, InvitationRecord, RosterItem, StatusUpdate, Storage,
+    StrangerAttempt, StrangerVerdict, Subscription, Trust,
 };
 
 use super::{Bench, NOW, account, at_second, invitations, keys};
@@ -145,6 +145,15 @@ pub async fn an_invitee_inherits_trust(bench: &mut Bench) {
     assert!(update(s, alice, StatusUpdate::Trust(Trust::Trusted)).await);
     let named_by = s.account_named_by(&[alice]).await.unwrap();
     assert_eq!(named_by[&alice], eider_storage::NamedBy::Administrator);
+
+    // An account is in use after a login or an import. Carol has had neither.
+    let bob = s.account_show(HOST, "bob").await.unwrap().unwrap().id;
+    assert!(update(s, bob, StatusUpdate::LastLogin(NOW)).await);
+    let marks = [ImportMark::seen("password".to_owned())];
+    s.import_mark(alice, 1, &marks).await.unwrap();
+    let jids = ["alice@example.org", "bob@example.org", "carol@example.org"];
+    let in_use = s.account_in_use(HOST, &jids).await.unwrap();
+    assert_eq!(jids.map(|jid| in_use.contains(jid)), [true, true, false]);
 }
 
 pub async fn strangers_count_for_a_day(bench: &mut Bench) {

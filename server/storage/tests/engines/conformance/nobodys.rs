@@ -67,6 +67,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("group_rooms_put", "internal"),
     ("bookmarks_exist", "internal"),
     ("account_existing", "administrators only"),
+    ("account_in_use", "administrators only"),
     ("meta_between", "administrators only"),
     ("meta_values", "internal"),
     ("room_reserve", "administrators only"),
