@@ -60,7 +60,7 @@ pub fn phases(seed: u64, options: &Options) -> Vec<Phase> {
             }
         }
 
-        let room = if theme.contains("group") {
+        let room = if theme.split(' ').any(|name| name == "group") {
             GROUP_ROOM
         } else {
             random.below(GROUP_ROOM as u64) as usize
