@@ -6,11 +6,23 @@ use super::*;
 impl Life<'_> {
     /// Compares the parts of an answer with the model, and describes the first difference.
     pub fn wrong_answer(&self, reader: Person, route: Route, parts: &[String]) -> Option<String> {
+        let rooms = &self.model.rooms;
         match route {
             ApiConversations => self.wrong_entry(reader, parts),
             ApiUnread => self.wrong_unread(reader, &parts[0]),
             RoomCount(room) => self.wrong_count(reader, room, &parts[0]),
-            RoomReaders(room) => self.revealed_address(reader, room, &parts[0]),
+            RoomArchive(room) | RoomSearch(room) | RoomFiles(room) | RoomChanges(room)
+            | RoomReaders(room)
+                if !rooms[room].shows_addresses_to(reader) =>
+            {
+                self.revealed_address(reader, parts)
+            }
+            Members(room) | Subscribers(room)
+                if rooms[room].lists_members_to(reader) == MustNot =>
+            {
+                self.revealed_address(reader, parts)
+            }
+            Members(room) => self.missing_member(reader, room, &parts[0]),
             Groups => self.wrong_origin(reader, parts),
             Failures => self.unmarked_failure(reader, parts),
             _ => None,
@@ -37,18 +49,33 @@ impl Life<'_> {
         (!is_right).then(|| format!("{} should count {least} to {most}: {answer}", NAME[reader]))
     }
 
-    /// Only the room of the shared group shows addresses to those who do not moderate it.
-    fn revealed_address(&self, reader: Person, room: RoomId, answer: &str) -> Option<String> {
-        if room == GROUP_ROOM || self.model.rooms[room].rank(reader) >= Rank::Admin {
-            return None;
-        }
-        let is_named = |one: &Person| *one != reader && answer.contains(&self.names.jid(*one));
+    /// Describes an answer that has somebody else's address. Those in mentions do not count, because the author has written them.
+    fn revealed_address(&self, reader: Person, parts: &[String]) -> Option<String> {
+        let answer = parts.concat();
+        let is_named = |one: &Person| {
+            let jid = self.names.jid(*one);
+            let mentions = answer.matches(&format!("xmpp:{jid}")).count();
+            *one != reader && answer.matches(&jid).count() > mentions
+        };
         let named = EVERYBODY.into_iter().find(is_named)?;
         let names = [NAME[reader], NAME[named]];
         Some(format!(
             "{} gets {}'s address: {answer}",
             names[0], names[1]
         ))
+    }
+
+    /// Encryption needs the complete list of members.
+    fn missing_member(&self, reader: Person, id: RoomId, answer: &str) -> Option<String> {
+        let room = &self.model.rooms[id];
+        let is_due = (room.lists_members_to(reader) & self.model.admits(reader, id)) == Must;
+        let is_missing = |one: &Person| {
+            let is_member = room.people[*one].rank == Rank::Member;
+            is_due && is_member && !answer.contains(&format!("jid='{}'", self.names.jid(*one)))
+        };
+        let missing = EVERYBODY.into_iter().find(is_missing)?;
+        let names = [NAME[reader], NAME[missing]];
+        Some(format!("{}'s list lacks {}: {answer}", names[0], names[1]))
     }
 
     /// An app joins unasked if an operator has added its user, and the administrator of another host is none.

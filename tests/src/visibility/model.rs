@@ -169,7 +169,15 @@ pub struct Room {
     /// Whether `enablelogging` is off, so that only members, occupants and subscribers may read the room.
     pub has_no_public_log: bool,
     pub has_no_archive: bool,
+    /// Whether `maxhistoryfetch` is 0.
+    pub sends_no_history: bool,
+    /// When `maxhistoryfetch` was last set. The history may have the earlier messages or not.
+    pub history_set_at: ValueId,
     pub hides_history: bool,
+    /// Whether `whois` is `anyone`.
+    pub shows_addresses: bool,
+    /// Whether it has stopped being members-only, or lost its password, while it had members.
+    pub was_opened: bool,
     /// When `openhistory` was set, as it is in the groups of `/chat`.
     pub opens_history_since: Option<ValueId>,
     pub link: Option<RoomLink>,

@@ -12,6 +12,8 @@ pub enum Barrier {
     Password,
     NoPublicLog,
     NoArchive,
+    /// The room has no archive, and sends no history on joining either.
+    NoHistory,
     HiddenHistory,
 }
 
@@ -42,6 +44,7 @@ impl Room {
             Barrier::Password => self.password.is_some(),
             Barrier::NoPublicLog => self.has_no_public_log,
             Barrier::NoArchive => self.has_no_archive,
+            Barrier::NoHistory => self.has_no_archive && self.sends_no_history,
             Barrier::HiddenHistory => self.hides_history,
         }
     }
@@ -53,9 +56,15 @@ impl Room {
 
     /// The past of a value that is written now.
     pub fn present(&self) -> Past {
-        use Barrier::{HiddenHistory, MembersOnly, NoArchive, NoPublicLog, Password};
-        let mut written_behind =
-            BTreeSet::from([MembersOnly, Password, NoPublicLog, NoArchive, HiddenHistory]);
+        use Barrier::{HiddenHistory, MembersOnly, NoArchive, NoHistory, NoPublicLog, Password};
+        let mut written_behind = BTreeSet::from([
+            MembersOnly,
+            Password,
+            NoPublicLog,
+            NoArchive,
+            NoHistory,
+            HiddenHistory,
+        ]);
         written_behind.retain(|barrier| self.has(*barrier));
         if self.is_public_group() {
             written_behind.remove(&HiddenHistory);
@@ -86,6 +95,17 @@ impl Room {
         past.lifted.iter().map(after).min().unwrap_or(Must)
     }
 
+    /// Whether the room tells a person the addresses of the others, in its archive and its lists.
+    pub fn shows_addresses_to(&self, person: Person) -> bool {
+        self.shows_addresses || self.rank(person) >= Rank::Admin
+    }
+
+    /// Whether a person whom the room admits gets the addresses in its lists of members and subscribers.
+    pub fn lists_members_to(&self, person: Person) -> Verdict {
+        let as_stranger = May & !self.was_opened;
+        (as_stranger | (self.rank(person) >= Rank::Member)) & self.shows_addresses_to(person)
+    }
+
     /// Whether a group of `/chat` shows a message although it hides its history: it does if it was written in public.
     pub fn shows_as_public(&self, value: ValueId, past: &Past) -> Verdict {
         let is_later = self.opens_history_since.is_some_and(|since| value > since);
@@ -107,6 +127,9 @@ impl Model {
             for value in self.room_values.values_mut().filter(|one| one.room == room) {
                 value.past.lifted.insert(barrier);
             }
+
+            let room = &mut self.rooms[room];
+            room.was_opened |= room.people.iter().any(|one| one.rank >= Rank::Member);
         }
     }
 

@@ -18,6 +18,9 @@ const MAM: &str = "urn:xmpp:mam:2";
 const INBOX: &str = "urn:xmpp:inbox:1";
 const CONVERSATIONS: &str = "urn:eider:conversations:0";
 const ITEMS: &str = "<query xmlns='http://jabber.org/protocol/disco#items'/>";
+const MEMBERS: &str =
+    "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member'/></query>";
+const SUBSCRIBERS: &str = "<subscriptions xmlns='urn:xmpp:mucsub:0'/>";
 pub const PUBSUB: &str = "http://jabber.org/protocol/pubsub";
 /// Every message contains this word, so one search finds them all.
 pub const COMMON_WORD: &str = "hello";
@@ -56,6 +59,9 @@ pub enum Route {
     RoomCount(RoomId),
     /// A query with `<readers/>`. A reader's marker counts as the value of the message that it names.
     RoomReaders(RoomId),
+    /// A room's list of members. It has addresses instead of values, as has the list of its subscribers.
+    Members(RoomId),
+    Subscribers(RoomId),
     /// A query of the reader's archive with `only-files`.
     Files,
     RoomFiles(RoomId),
@@ -153,19 +159,10 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
             routes.extend(FIRST.contains(&reader).then_some(ApiRoom(room)));
         }
     }
-    // A profile step concerns only the profile of `step.who`. That person's vCard is read for other people's fields too, to check
-    // that none of their values has leaked into it.
-    for &Profile { owner, field, .. } in model.profiles.values() {
-        routes.extend(match field {
-            _ if !is_all && topic != Topic::Profile => vec![],
-            _ if !is_all && owner != step.who => vec![Card(step.who)],
-            Field::Avatar | Field::Diary => vec![Card(owner), Pep(owner, field)],
-            Field::OpenNode | Field::PrivateNode => vec![Nodes(HOST[owner])],
-            Field::Name => vec![Card(owner), Card(step.who), NameList],
-            Field::Note | Field::Email => vec![Card(owner), Card(step.who)],
-        });
-    }
-    if is_all && routes.contains(&Conversations) {
+    routes.extend(profile_requests(model, topic, step));
+    // A list shows only the newest message, so the end of a life is too late to find a deleted text there.
+    let has_deleted = ["retract", "clear", "forget"].contains(&step.kind.name);
+    if (is_all || has_deleted) && routes.contains(&Conversations) {
         routes.extend([Selection, Groups]);
         // At the end of a life, the total includes a message that the model does not have.
         routes.extend((topic == Topic::All).then_some(ApiUnread));
@@ -175,6 +172,12 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
     let concerns_rooms = reads_variants && (is_all || topic == Topic::Room);
     if concerns_rooms && (is_recruited || model.room_values.values().any(has_data)) {
         routes.insert(Groups);
+    }
+    for (id, room) in model.rooms.iter().enumerate() {
+        let is_affected = reads_variants && topic == Topic::Room && id == step.room;
+        if room.exists && (topic == Topic::AllAndExports || (is_affected && room.was_opened)) {
+            routes.extend([Members(id), Subscribers(id)]);
+        }
     }
     if topic == Topic::AllAndExports {
         routes.extend([Export, Download]);
@@ -186,6 +189,24 @@ pub fn requests(model: &Model, reader: Person, topic: Topic, step: Step) -> BTre
         ApiUnread | Download => is_administered && model.is_enabled(reader),
         _ => model.is_online(reader),
     });
+    routes
+}
+
+/// A profile step concerns only the profile of `step.who`. That person's vCard is read for other people's fields too, to check
+/// that none of their values has leaked into it.
+fn profile_requests(model: &Model, topic: Topic, step: Step) -> Vec<Route> {
+    let is_all = topic >= Topic::All;
+    let mut routes = Vec::new();
+    for &Profile { owner, field, .. } in model.profiles.values() {
+        routes.extend(match field {
+            _ if !is_all && topic != Topic::Profile => vec![],
+            _ if !is_all && owner != step.who => vec![Card(step.who)],
+            Field::Avatar | Field::Diary => vec![Card(owner), Pep(owner, field)],
+            Field::OpenNode | Field::PrivateNode => vec![Nodes(HOST[owner])],
+            Field::Name => vec![Card(owner), Card(step.who), NameList],
+            Field::Note | Field::Email => vec![Card(owner), Card(step.who)],
+        });
+    }
     routes
 }
 
@@ -221,6 +242,8 @@ impl Life<'_> {
             RoomSearch(room) => ("set", names.room(room), query(&search)),
             RoomCount(room) => ("set", names.room(room), archive_query(&search, 0, "")),
             RoomReaders(room) => ("set", names.room(room), archive_query(all, 200, readers)),
+            Members(room) => ("get", names.room(room), MEMBERS.into()),
+            Subscribers(room) => ("get", names.room(room), SUBSCRIBERS.into()),
             Files => ("set", own, query(&files)),
             RoomFiles(room) => ("set", names.room(room), query(&files)),
             Groups => (

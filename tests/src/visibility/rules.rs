@@ -445,7 +445,13 @@ impl Model {
         let is_own_host = HOST[reader] == ROOM_HOST[id];
         match route {
             Occupant => receipt.live & (value == self.now),
-            History => archived & (self.joined[reader] == Some(id)) & must_if(is_clear_cut),
+            History => {
+                let is_kept = match value > room.history_set_at {
+                    true => Must & !room.sends_no_history,
+                    false => May,
+                };
+                archived & is_kept & (self.joined[reader] == Some(id)) & must_if(is_clear_cut)
+            }
             Mention => receipt.copy | (archived & is_due),
             Subscription if is_separated => MustNot,
             Subscription => {

@@ -170,11 +170,12 @@ pub fn preparations(step: Step, model: &Model, random: &Seeded) -> Vec<Step> {
     let join = |who| turn_on("join", who, 1);
     match step.kind.name {
         "kick" | "voice" => vec![join(manager), join(step.whom)],
-        "reveal" => vec![
-            turn_on("configure", manager, audiences::barrier_of(step).0),
-            turn_on("subject", manager, 0),
-            turn_on("say", manager, 0),
-        ],
+        "reveal" => {
+            let (picks, _) = audiences::barrier_of(step);
+            let raise = |pick: &usize| turn_on("configure", manager, *pick);
+            let writes = ["subject", "say"].map(|name| turn_on(name, manager, 0));
+            picks.iter().map(raise).chain(writes).collect()
+        }
         "subject" => vec![join(manager)],
         "link" if !model.rooms[step.room].is_members_only => vec![turn_on("configure", manager, 0)],
         "pseudonym" if model.profile(step.who, Field::Name).is_none() => {

@@ -105,6 +105,7 @@ pub async fn group(life: &mut Life<'_>, step: Step) -> Result<()> {
         life.site.call(Host::A, "group-add", fields).await?;
         room.exists = true;
         room.is_members_only = true;
+        room.shows_addresses = true;
     }
     room.people[who].set_rank(step.or(Rank::Member, Rank::None));
     let verb = step.or("add", "remove");

@@ -1,28 +1,30 @@
 //! Steps by which a room's audience could grow unnoticed: lifted barriers (`past.rs`), links, and the users of other hosts.
 
-use super::rooms::{MUC, choose_manager, configure, manager, send_join};
+use super::rooms::{MUC, choose_manager, configure, has_assigned_name, manager, send_join};
 use super::*;
 
-/// The `pick` with which `configure` changes each barrier. Opening a room is drawn twice as often as the others.
-const BARRIERS: [(usize, Barrier); 6] = [
-    (0, Barrier::MembersOnly),
-    (0, Barrier::MembersOnly),
-    (2, Barrier::NoPublicLog),
-    (3, Barrier::HiddenHistory),
-    (4, Barrier::Password),
-    (5, Barrier::NoArchive),
+/// The `pick`s with which `configure` raises each barrier. The first also lifts it. Opening a room is drawn twice as often as the
+/// others.
+const BARRIERS: [(&[usize], Barrier); 7] = [
+    (&[0], Barrier::MembersOnly),
+    (&[0], Barrier::MembersOnly),
+    (&[2], Barrier::NoPublicLog),
+    (&[3], Barrier::HiddenHistory),
+    (&[4], Barrier::Password),
+    (&[5], Barrier::NoArchive),
+    (&[6, 5], Barrier::NoHistory),
 ];
 
-/// The barrier that a `reveal` lifts, and the `pick` that selects it in `configure`.
-pub fn barrier_of(step: Step) -> (usize, Barrier) {
+/// The barrier that a `reveal` lifts, and the `pick`s that select its settings in `configure`.
+pub fn barrier_of(step: Step) -> (&'static [usize], Barrier) {
     step.choose(&BARRIERS)
 }
 
 /// Lifts a barrier. The step's preparations have raised it, and written behind it.
 pub async fn reveal(life: &mut Life<'_>, mut step: Step) -> Result<()> {
-    let (pick, barrier) = barrier_of(step);
+    let (picks, barrier) = barrier_of(step);
     require!(life.model.rooms[step.room].has(barrier));
-    step.pick = pick;
+    step.pick = picks[0];
     step.on = false;
     life.step = step;
     configure(life, step).await
@@ -69,7 +71,8 @@ pub async fn data(life: &mut Life<'_>, step: Step) -> Result<()> {
     life.administer("room-set", fields, &command).await
 }
 
-/// A user with an assigned name joins an anonymous room under a pseudonym, and then takes the nickname that other steps expect.
+/// A user with an assigned name gets a pseudonym in an anonymous room, and then takes the nickname that other steps expect. If
+/// the room shows addresses, it becomes anonymous after she has joined.
 pub async fn pseudonym(life: &mut Life<'_>, step: Step) -> Result<()> {
     let Step { who, room: id, .. } = step;
     let model = &life.model;
@@ -81,15 +84,77 @@ pub async fn pseudonym(life: &mut Life<'_>, step: Step) -> Result<()> {
     let has_nickname = room.is_inside(who) | standing.has_nickname | standing.is_muted;
     require!(has_nickname == MustNot && !model.accounts[who].has_subscribed[id]);
     require!(model.may_enter(who, id, true) == Must);
+    let is_imposed = has_assigned_name(life, step);
+    require!(is_imposed || !room.shows_addresses);
     let password = room.password.clone().unwrap_or_default();
 
     life.narrate("$who joins $room under a pseudonym");
-    send_join(life, &format!("Worried{who}"), &password, Must).await?;
+    let pseudonym = format!("Worried{who}");
+    if is_imposed {
+        join_and_hide_addresses(life, &pseudonym, &password).await?;
+    }
+    // For an occupant, this changes the nickname.
+    send_join(life, &pseudonym, &password, Must).await?;
     life.model.rooms[id].people[who].occupancy = Must;
     life.model.joined[who] = Some(id);
     let to = format!("{}/{}", life.names.room(id), life.names.user(who));
     let is_accepted = life.send("presence", &to, "").await?;
     life.judge(Must, is_accepted).map(drop)
+}
+
+/// A room that shows addresses gives `$who` her assigned name instead of a pseudonym. That name must end when the room becomes
+/// anonymous, because her new occupant id would tie it to her next nickname.
+async fn join_and_hide_addresses(
+    life: &mut Life<'_>,
+    pseudonym: &str,
+    password: &str,
+) -> Result<()> {
+    let Step { who, room: id, .. } = life.step;
+    let name = life.model.profile(who, Field::Name).context("no name")?;
+    let jid = life.names.room(id);
+    // Her presence shows the name to everybody in the room.
+    for person in EVERYBODY {
+        if person == who || life.model.rooms[id].is_inside(person) != MustNot {
+            let routes = [Route::OtherStanza, Route::Subscription];
+            life.permitted
+                .extend(routes.map(|route| Sighting(person, route, name)));
+        }
+    }
+
+    let xml = format!("<x xmlns='{MUC}'><password>{password}</password></x>");
+    let is_accepted = life
+        .send("presence", &format!("{jid}/{pseudonym}"), &xml)
+        .await?;
+    life.judge(Must, is_accepted)?;
+    await_nickname(life, &life.names.value(name)).await?;
+
+    life.narrate("$admin sets whois=moderators in $room, and $who asks for the pseudonym again");
+    life.model.rooms[id].shows_addresses = false;
+    let fields = json!({ "room": jid, "fields": [["whois", "moderators"]] });
+    let command = format!("room set {jid} whois=moderators");
+    life.administer("room-set", fields, &command).await?;
+    await_nickname(life, "anon-").await
+}
+
+/// Waits until the room has told `$who` that she has a nickname with this beginning.
+async fn await_nickname(life: &mut Life<'_>, start: &str) -> Result<()> {
+    let start = format!("{}/{start}", life.names.room(life.step.room));
+    let is_wanted = |stanza: &Node| {
+        stanza
+            .attr("from")
+            .is_some_and(|from| from.starts_with(&start))
+            && stanza.attr("type").is_none()
+            && stanza.to_string().contains("code='110'")
+    };
+
+    let wait = Wait::new(life.timeout);
+    let desk = &mut life.sessions[life.step.who][0];
+    while !desk.queue.iter().any(is_wanted) {
+        let sort = "an occupant has the wrong nickname".to_owned();
+        ensure!(wait.retry().await, Violation::error(sort, &start));
+        desk.barrier().await?;
+    }
+    Ok(())
 }
 
 /// A user tries to create a room on another host.

@@ -45,10 +45,9 @@ pub fn requires_rank(life: &Life<'_>, least: Rank) -> Verdict {
     life.model.admits(who, room) & (life.model.rooms[room].rank(who) >= least)
 }
 
-/// Whether the room would give `$who` her assigned name if she asked for a nickname other than her user name. Only the room of
-/// the shared group shows addresses.
-fn has_assigned_name(life: &Life<'_>, step: Step) -> bool {
-    step.room == GROUP_ROOM
+/// Whether the room would give `$who` her assigned name if she asked for a nickname other than her user name.
+pub fn has_assigned_name(life: &Life<'_>, step: Step) -> bool {
+    life.model.rooms[step.room].shows_addresses
         && HOST[step.who] == ROOM_HOST[step.room]
         && life.model.profile(step.who, Field::Name).is_some()
 }
@@ -94,13 +93,13 @@ pub async fn send_join(
     life.judge(v, has_no_error && is_in)
 }
 
-/// The request that submits these settings. Their names get the prefix `muc#roomconfig_`, or `x-muc#roomconfig_` for
-/// `hidehistory`.
+/// The request that submits these settings. Their names get the prefixes that they have in the form.
 fn configuration(fields: &[(&str, &str)]) -> String {
     let form = form(&format!("{MUC}#roomconfig"), fields);
     let form = form.replace("var='", "var='muc#roomconfig_");
     let form = form.replace("muc#roomconfig_FORM_TYPE", "FORM_TYPE");
     let form = form.replace("muc#roomconfig_hide", "x-muc#roomconfig_hide");
+    let form = form.replace("muc#roomconfig_maxhistory", "muc#maxhistory");
     format!("<query xmlns='{MUC}#owner'>{form}</query>")
 }
 
@@ -121,6 +120,8 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     let mut fields = vec![("persistentroom", "1")];
     fields.extend((step.on || is_client || has_log).then_some(("membersonly", flag)));
     fields.extend(has_log.then_some(("enablelogging", "1")));
+    let shows_addresses = step.pick % 5 >= 2;
+    fields.extend(shows_addresses.then_some(("whois", "anyone")));
     let words = String::from_iter(
         fields
             .iter()
@@ -139,6 +140,7 @@ pub async fn create(life: &mut Life<'_>, step: Step) -> Result<()> {
     room.exists = true;
     room.is_members_only = !step.on;
     room.has_no_public_log = !has_log;
+    room.shows_addresses = shows_addresses;
     let owner = &mut room.people[who];
     owner.rank = Rank::Owner;
     // A client has created the room by joining it. An administrator's command puts nobody in the room.
@@ -181,6 +183,10 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
             ("enablearchiving", step.or("0", "1")),
             Some(Barrier::NoArchive),
         ),
+        (
+            ("maxhistoryfetch", step.or("0", "200")),
+            Some(Barrier::NoHistory),
+        ),
     ]);
     let (name, value) = field;
     require!(life.model.rooms[id].exists && (id != GROUP_ROOM || name != "membersonly"));
@@ -200,7 +206,12 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
     {
         life.model.lift(id, barrier);
     }
-    let room = &mut life.model.rooms[id];
+    record_setting(&mut life.model, step, name, &secret);
+    Ok(())
+}
+
+fn record_setting(model: &mut Model, step: Step, name: &str, secret: &str) {
+    let room = &mut model.rooms[step.room];
     match name {
         "membersonly" => room.is_members_only = step.on,
         "moderatedroom" => {
@@ -211,8 +222,12 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
         }
         "enablelogging" => room.has_no_public_log = step.on,
         "enablearchiving" => room.has_no_archive = step.on,
+        "maxhistoryfetch" => {
+            room.sends_no_history = step.on;
+            room.history_set_at = model.now;
+        }
         "hidehistory" => room.hides_history = step.on,
-        _ => room.password = step.on.then(|| secret.clone()),
+        _ => room.password = step.on.then(|| secret.to_owned()),
     }
     // A new password ends the subscriptions of everybody but the owners.
     for standing in room.people.iter_mut().filter(|_| name == "roomsecret") {
@@ -220,7 +235,6 @@ pub async fn configure(life: &mut Life<'_>, step: Step) -> Result<()> {
             .subscribed
             .take_if(|_| standing.rank != Rank::Owner);
     }
-    Ok(())
 }
 
 /// Changes the affiliation of a person or a domain. An administrator can subscribe a new member too.
