@@ -53,11 +53,6 @@ impl Http {
         let request = get(&self.settings.url, basic)?;
         Ok(self.client.start(request).await.map_err(Fault)?.status())
     }
-
-    fn unexpected(&self, status: StatusCode) -> Fault {
-        let url = without_query(&self.settings.url);
-        Fault(format!("{url} responded with {status}"))
-    }
 }
 
 fn get(url: &str, authorization: Option<String>) -> Result<Request<Full<Bytes>>, Fault> {
@@ -87,17 +82,17 @@ impl Source for Http {
                 Ok(Found::Exists(person) | Found::Disabled(person)) => person,
                 _ => Person::default(),
             })),
-            _ => Err(self.unexpected(status)),
+            _ => Err(Fault(format!(
+                "{} responded with {status}",
+                without_query(url)
+            ))),
         }
     }
 
-    /// Some services answer an unknown name with 404 or a redirect, which must not lock their users out.
+    /// Some services answer an unknown name with 404, 500 or a redirect, which must not lock their users out.
     async fn accepts_random_login(&self) -> Result<bool, Fault> {
         let name = random_login::name();
         let status = self.status(Some((name.as_str(), name.as_str()))).await?;
-        if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
-            return Err(self.unexpected(status));
-        }
         Ok(status.is_success())
     }
 
