@@ -178,8 +178,7 @@ impl Pipeline {
         {
             return self.retraction(host, outgoing, recipient, stanza);
         }
-        if is_outbound_retraction(outgoing.config, from, to, &stanza)
-            && self.is_separated(outgoing)
+        if is_outbound_retraction(outgoing.config, from, to, &stanza) && self.is_separated(outgoing)
         {
             return self.refuse_retraction(outgoing, stanza);
         }
