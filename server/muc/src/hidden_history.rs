@@ -49,8 +49,14 @@ impl Room {
         now: Timestamp,
     ) -> Vec<Stanza> {
         let readable = self.access().history(account, true);
+        // The history is trimmed only when a message is added, so it can be longer than a limit that was just lowered.
+        let max_stanzas = wanted.max_stanzas.unwrap_or(usize::MAX);
+        let wanted = HistoryWanted {
+            max_stanzas: Some(max_stanzas.min(self.history_max())),
+            ..*wanted
+        };
         self.history
-            .wanted(wanted, now, |place| match (&readable, place) {
+            .wanted(&wanted, now, |place| match (&readable, place) {
                 (_, Place::Archived(position)) if Some(position) <= self.deleted_by_joiner => false,
                 (History::All, _) | (History::After(_), Place::AfterEveryStart) => true,
                 (History::After(start), Place::Archived(position)) => position > *start,
