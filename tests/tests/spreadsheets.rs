@@ -235,6 +235,32 @@ async fn a_second_list_names_the_accounts_that_it_may_take_over() -> Result<()> 
     ensure!(!export(&server).await?.contains("9b"));
     import_with(&server, b"Name,Class\nAl Ek,9b", "--confirm-names").await?;
     ensure!(export(&server).await?.contains("al.ek,Al Ek,5a,9b"));
+    removed_and_imported_people_have_namesakes(&server).await
+}
+
+async fn removed_and_imported_people_have_namesakes(server: &Server) -> Result<()> {
+    run(server, "user remove al.ek@localhost").await?;
+    let path = server.directory.join("old.xml");
+    let document = "<server-data xmlns='urn:xmpp:pie:0'><host jid='localhost'>\
+                    <user name='di.ek' password='long-password'/></host></server-data>";
+    std::fs::write(&path, document)?;
+    run(server, &format!("import {}", path.display())).await?;
+
+    for (name, warning) in [
+        ("Al Ek", "which was the address of an earlier account"),
+        ("Di Ek", "di.ek@localhost, which is already in use"),
+    ] {
+        let list = format!("Name,Class\n{name},7c");
+        let preview = import_with(server, list.as_bytes(), "--dry-run --json").await?;
+        ensure!(preview.contains(warning), "{preview}");
+        let refused = import(server, list.as_bytes()).await;
+        ensure!(refused.is_err_and(|error| error.to_string().contains("--confirm-names")));
+        ensure!(!export(server).await?.contains(name));
+
+        import_with(server, list.as_bytes(), "--confirm-names").await?;
+        import(server, list.as_bytes()).await?;
+        ensure!(export(server).await?.contains(&format!("{name},7c")));
+    }
     Ok(())
 }
 

@@ -14,7 +14,7 @@
 //!
 //! A row without a user name is matched to an account by the person's name, so it could match a *namesake*, another person with
 //! the same name. If such a match would change an account's groups, the import is refused unless `confirm_names` is set. So is
-//! a change of an account whose user has chosen its address.
+//! a change of an account whose user has chosen its address, and such a row that leads to a held name.
 
 mod accounts;
 mod clashes;
@@ -310,8 +310,9 @@ impl Operation for UserImport {
             .filter(|_| !self.confirm_names)
         {
             let what = format!(
-                "nothing was imported, because rows that could be other people would rename accounts such as {account}, or put \
-                 them in other groups; give each newcomer a \"User name\" of their own, or confirm that these are the same people"
+                "nothing was imported, because rows that could be other people would rename accounts such as {account}, put \
+                 them in other groups, or create them again; give each newcomer a \"User name\" of their own, or confirm that \
+                 these are the same people"
             );
             return Err(Failure::usage(what)
                 .hint("--dry-run lists them, and --confirm-names confirms them"));

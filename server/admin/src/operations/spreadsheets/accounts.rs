@@ -41,6 +41,16 @@ struct Past {
     was_banned: bool,
     /// Whether it was erased here, or on a server that the host has moved from.
     was_erased: bool,
+    /// Whether there was one. Its name is then usually held.
+    has_existed: bool,
+}
+
+/// The accounts that the rows of a list lead to.
+pub(super) struct Identified {
+    /// By their addresses.
+    pub existing: HashMap<String, ExistingAccount>,
+    /// The held addresses of the rows without a user name. Remote contacts still take them for their earlier owners'.
+    pub held: HashSet<String>,
 }
 
 async fn find(context: &Context, address: &str) -> Result<Option<ExistingAccount>, Failure> {
@@ -96,13 +106,9 @@ async fn find_self_named(
     Ok(())
 }
 
-/// Returns the existing accounts of a list by their addresses. Skips a row whose derived address belongs to a disabled account,
-/// one that would bring back an erased or banned person or a removed administrator, and one that would give an administrator's
-/// name to somebody from another domain.
-pub(super) async fn identify(
-    context: &Context,
-    sheet: &mut Sheet,
-) -> Result<HashMap<String, ExistingAccount>, Failure> {
+/// Skips a row whose derived address belongs to a disabled account, one that would bring back an erased or banned person or a
+/// removed administrator, and one that would give an administrator's name to somebody from another domain.
+pub(super) async fn identify(context: &Context, sheet: &mut Sheet) -> Result<Identified, Failure> {
     let mut all = HashMap::new();
     let erased = ErasedAccounts::load(context.storage()).await?;
     use_plain_spellings(context, &erased, &mut sheet.people).await?;
@@ -150,7 +156,29 @@ pub(super) async fn identify(
     }
     find_in_use(context, &mut all).await?;
     find_self_named(context, &mut all).await?;
-    Ok(all)
+    Ok(Identified {
+        existing: all,
+        held: find_held(context, &sheet.people, &missing).await?,
+    })
+}
+
+async fn find_held(
+    context: &Context,
+    people: &[Person],
+    missing: &HashMap<String, Past>,
+) -> Result<HashSet<String>, Failure> {
+    let mut held = HashSet::new();
+    for person in people.iter().filter(|one| one.is_found_by_name) {
+        let past = missing.get(&person.account).copied().unwrap_or_default();
+        if past.has_existed {
+            let account = context.account(&person.account)?;
+            let is_held = account.is_protected(context.storage(), &context.config);
+            if is_held.await? {
+                held.insert(person.account.clone());
+            }
+        }
+    }
+    Ok(held)
 }
 
 /// Gives each person the plain spelling of a Turkish address, unless the literal one belongs or belonged to an account. An
@@ -230,13 +258,15 @@ async fn missing(
         let mut marks = Vec::new();
         for (_, one) in &accounts {
             marks.extend([Mark::Banned(one), Mark::Erased(one)]);
+            marks.extend([Mark::Held(one), Mark::Taken(one)]);
         }
         let are_set = Mark::are_set(&marks, context.storage()).await?;
-        for ((address, _), pair) in accounts.iter().zip(are_set.as_chunks::<2>().0) {
-            let [was_banned, is_marked] = *pair;
+        for ((address, _), own) in accounts.iter().zip(are_set.as_chunks::<4>().0) {
+            let [was_banned, is_marked, was_removed, was_taken] = *own;
             let past = Past {
                 was_banned,
                 was_erased: is_marked || erased.has(address),
+                has_existed: was_removed || was_taken,
             };
             missing.insert((*address).clone(), past);
         }

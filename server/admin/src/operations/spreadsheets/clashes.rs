@@ -108,6 +108,23 @@ pub(super) fn add_self_named(
     result.warnings.extend(warnings);
 }
 
+/// Adds to the possible namesakes each new account that would get one of the `held` addresses.
+pub(super) fn add_held(result: &mut ImportedUsers, held: &HashSet<String>) {
+    let mut warnings = Vec::new();
+    for change in &result.changes {
+        if held.contains(&change.account) {
+            warnings.push(format!(
+                "line {} creates {}, which was the address of an earlier account; if that is another person, give the row a \
+                 \"User name\" of its own",
+                change.line, change.account
+            ));
+            result.possible_namesakes.push(change.account.clone());
+        }
+    }
+    let warnings = shortened(warnings, "addresses of earlier accounts");
+    result.warnings.extend(warnings);
+}
+
 fn shortened(mut warnings: Vec<String>, what: &str) -> Vec<String> {
     let count = warnings.len();
     if count > WARNINGS_MAX {

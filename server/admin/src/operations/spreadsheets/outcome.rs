@@ -26,7 +26,7 @@ pub struct ImportedUsers {
     /// With `match_groups`, the enabled accounts that the list lacks or marks as disabled, except administrators.
     #[serde(default)]
     pub leavers: Vec<Leaver>,
-    /// The accounts that change their groups because of a row that could be another person's. They need `confirm_names`.
+    /// The accounts that are changed or created again because of a row that could be another person's. They need `confirm_names`.
     #[serde(default)]
     pub possible_namesakes: Vec<String>,
     /// Without `match_groups`, whether the people of a group are listed in another one. The import then needs `confirm_adding`.

@@ -20,7 +20,7 @@ use eider_xmpp::sasl::prepare_password;
 use time::OffsetDateTime;
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::accounts::{self, HostAccounts};
+use super::accounts::{self, HostAccounts, Identified};
 use super::clashes::{self, Clashes};
 use super::newcomer::Newcomer;
 use super::protection::Protection;
@@ -70,8 +70,7 @@ impl Plan {
             .host(&input.host)
             .cloned()
             .unwrap_or_default();
-        // The accounts of the list that already exist, by address.
-        let existing = accounts::identify(context, &mut sheet).await?;
+        let Identified { existing, held } = accounts::identify(context, &mut sheet).await?;
         let clashes = Clashes {
             existing: existing.clone(),
             shows_names: context.caller.has_scope("accounts:read"),
@@ -119,6 +118,7 @@ impl Plan {
         }
         problems.into_result()?;
         clashes::add_self_named(&mut plan.result, &existing);
+        clashes::add_held(&mut plan.result, &held);
         plan.result.skipped.sort_by_key(|row| row.line);
         check_group_count(plan.groups.len())?;
         plan.protect(context, &host, &people)?;
