@@ -121,8 +121,17 @@ async fn the_room_messages_of_a_removed_account_stay_erased_after_a_restore() ->
     run(&server, "user remove anna@localhost", "").await?;
     let backup = server.directory.join("without-anna");
     run(&server, &format!("backup {}", backup.display()), "").await?;
+    // Only the retraction of a text needs a revocation.
+    run(&server, "room retract anna@localhost", "").await?;
+    let last_revocation = || -> Result<i64> {
+        let database = rusqlite::Connection::open(server.directory.join("data/eider.sqlite"))?;
+        let sql = "SELECT max(at) FROM revocation WHERE subject LIKE 'message %'";
+        Ok(database.query_row(sql, [], |row| row.get(0))?)
+    };
+    let retracted_at = last_revocation()?;
     let said = run(&server, "user erase anna@localhost --room-messages", "").await?;
     ensure!(said.contains("(messages: 1, rooms: 1)"), "{said}");
+    assert_eq!(last_revocation()?, retracted_at);
     server.terminate()?;
 
     run(

@@ -220,6 +220,8 @@ impl Task {
             ids.push(old_id.unwrap_or_else(|| self.shared.ids.messages.encode(owner, pos.0)));
             commit.tombstones.push(Tombstone { owner, pos, bytes });
         }
+        // The texts got their revocations when they were retracted, and the list of erased accounts repeats the rest.
+        commit.has_revocation = true;
         let storage = self.shared.storage.clone();
         storage.archive_commit(commit).await.ok()?;
         let room = self.room()?;
