@@ -312,7 +312,11 @@ pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> R
     self_named::note_old_sources(&**storage, &config).await?;
     let copying = erasure::sync_list(storage.clone(), config.data_directory.clone());
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
-    let copying = revocations::follow(storage.clone(), config.data_directory.clone());
+    let copying = revocations::follow(
+        storage.clone(),
+        setup.reloader.watch(),
+        setup.lifecycle.clone(),
+    );
     tasks::spawn(stop.clone().run_until_cancelled_owned(copying));
     let withheld = setup.withheld.clone();
     let polling = withheld.follow(storage.clone(), setup.reloader.watch());

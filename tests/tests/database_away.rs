@@ -232,6 +232,7 @@ async fn deliver(anna: &mut Client, bert: &mut Client, text: &str) -> Result<Str
 
 /// Replaces the database `eider` with a dump, under the running server.
 fn restore(database: &Postgres, dump: &std::path::Path) -> Result<()> {
+    database.sql("postgres", "DROP DATABASE IF EXISTS later WITH (FORCE)")?;
     database.database("earlier")?;
     database.load("earlier", std::fs::File::open(dump)?)?;
     database.sql("postgres", "ALTER DATABASE eider ALLOW_CONNECTIONS false")?;
@@ -273,7 +274,7 @@ async fn add_contact(client: &mut Client, contact: &str) -> Result<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_gives_no_account_id_or_roster_version_a_second_meaning() -> Result<()> {
+async fn a_restore_reuses_no_account_id_or_roster_version_and_enables_no_account() -> Result<()> {
     let database = Postgres::start(&["fsync=off"])?;
     let url = database.database("eider")?;
     let storage = format!("[storage]\nengine = 'postgres'\ndsn = '{url}'");
@@ -300,6 +301,37 @@ async fn a_restore_gives_no_account_id_or_roster_version_a_second_meaning() -> R
         .ask("get", "g", "<query xmlns='jabber:iq:roster'/>")
         .await?;
     ensure!(!roster.to_string().contains("secret"), "{roster}");
+
+    check_that_anna_stays_disabled(&server, &database, &dump).await
+}
+
+/// Disables anna, and sets the database back to a dump from before that.
+async fn check_that_anna_stays_disabled(
+    server: &Server,
+    database: &Postgres,
+    dump: &std::path::Path,
+) -> Result<()> {
+    let disable = ["user", "disable", "anna@localhost"].map(str::to_owned);
+    server.command(&disable, "").await?;
+    let sql = "SELECT disabled FROM account WHERE localpart = 'anna'";
+    let disabled = database.sql("eider", sql)?;
+    let entry = format!(r#""disabled":{disabled},"#);
+    until_written(&server.directory.join("data/revocations"), &entry).await?;
+    // The earlier restore has given no access back.
+    ensure!(!server.log_of_run().contains("restarting"));
+
+    restore(database, dump)?;
+    until_written(&server.log_file(), "restarting, because").await?;
+    ensure!(database.sql("eider", sql)? == disabled);
+    Ok(())
+}
+
+async fn until_written(file: &std::path::Path, text: &str) -> Result<()> {
+    let began = Instant::now();
+    while !std::fs::read_to_string(file)?.contains(text) {
+        ensure!(began.elapsed() < TIMEOUT, "{file:?} lacks {text}");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
     Ok(())
 }
 

@@ -1,15 +1,17 @@
 //! Keeps a restore from giving back the access that was taken away after its backup.
 //!
 //! Every server copies the database's [revocations](eider_storage::Revocations) to a file in its data directory. A revocation
-//! that is newer in the file than in the database was lost by a restore. `eider restore` and every start apply those again.
+//! that is newer in the file than in the database was lost by a restore. `eider restore` and every start apply those again,
+//! and so does a running server whose database is set back.
 //!
-//! The file has a line of JSON for each revocation. Lines are appended, and [`follow`] regularly drops the outdated ones. It is
+//! The file has a line of JSON for each revocation. Lines are appended, and [`follow()`] regularly drops the outdated ones. It is
 //! separate from the list of erased accounts, because version 0.6.0 erases whatever that list names.
 
 mod compact;
 mod deletions;
 mod describe;
 mod entries;
+mod follow;
 pub(crate) mod missed;
 mod undone;
 
@@ -17,7 +19,6 @@ use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::clock;
@@ -25,16 +26,17 @@ use eider_config::Config;
 use eider_core::account::changes::Mark;
 use eider_core::account::profile::restrict_name;
 use eider_storage::{
-    Access, Cause, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, Revocation, RevocationKind,
-    Revoked, Storage, Timestamp, UNRECORDED, identity,
+    Access, Cause, REVOCATION_OVERLAP, Revocation, RevocationKind, Revoked, Storage, Timestamp,
+    UNRECORDED, identity,
 };
 use eider_xmpp::ns;
 use parking_lot::Mutex;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 pub(crate) use self::compact::compact;
 use self::describe::describe;
 use self::entries::{Entries, Entry, weight};
+pub use self::follow::follow;
 use crate::hosts::restored::LostErasures;
 
 /// The file in the data directory.
@@ -51,9 +53,6 @@ const ENTRIES_MAX: [(RevocationKind, usize); 9] = [
     (RevocationKind::Names, 200_000),
     (RevocationKind::RoomAddresses, 100_000),
 ];
-/// The file is written again, and the limits are applied, when lines of this [`weight`] have been appended.
-const APPENDED_MAX: usize = 100_000;
-const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
 /// How long a stopping server waits for its last copy.
 const LAST_COPY_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -348,38 +347,6 @@ pub async fn adopt_replaced(
     Ok(is_complete)
 }
 
-/// Keeps the file up to date, until this future is dropped.
-pub async fn follow(storage: Arc<dyn Storage>, directory: PathBuf) {
-    let mut rewritten_at: Option<Instant> = None;
-    let (mut copied, mut copied_at) = (HashSet::new(), Instant::now());
-    let (mut appended, mut has_failed) = (0, false);
-    loop {
-        let began = Instant::now();
-        let is_old = rewritten_at.is_none_or(|at| at.elapsed() >= REWRITE_INTERVAL);
-        let result = if is_old || appended >= APPENDED_MAX {
-            appended = 0;
-            let rewritten = rewrite(&*storage, &directory).await;
-            rewritten_at = rewritten.is_ok().then_some(began);
-            rewritten.map(|latest| copied = latest)
-        } else {
-            let age = copied_at.elapsed() + REVOCATION_OVERLAP;
-            let count = copy(&*storage, &directory, age, &mut copied).await;
-            count.map(|count| appended += count)
-        };
-        match &result {
-            Ok(()) => copied_at = began,
-            // The health check reports a database that is away.
-            Err(Error::Storage(error)) if error.is_transient() => {}
-            Err(_) if has_failed => {}
-            Err(error) => {
-                tracing::warn!(%error, "cannot copy the revocations to the data directory")
-            }
-        }
-        has_failed = result.is_err();
-        sleep(REVOCATION_POLL_INTERVAL).await;
-    }
-}
-
 /// Copies the latest revocations before a server closes the database.
 pub async fn copy_before_closing(storage: &dyn Storage, directory: &Path) {
     let mut copied = HashSet::new();
@@ -427,11 +394,6 @@ async fn copy(
     age: Duration,
     copied: &mut HashSet<(String, Timestamp)>,
 ) -> Result<usize, Error> {
-    let known = Vec::from_iter(copied.iter().map(|(_, at)| *at));
-    if !known.is_empty() && storage.revocation_times_are(age, &known).await? {
-        return Ok(0);
-    }
-
     let times = storage.revocation_times(Some(age)).await?;
     let new = Vec::from_iter(times.iter().filter(|one| !copied.contains(*one)).cloned());
     let mut count = 0;

@@ -173,8 +173,8 @@ pub use reports::{Report, ReportMark, ReportedVersion, Reports};
 pub use revocations::{
     Access, AccountAccess, COMPONENTS_KEY, Clearing, DeletedPeers, Devices, HOOKS_KEY, Logout,
     LostDeletion, NAME_SALT_KEY, PubsubDeletion, REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL,
-    Replaced, Revocation, RevocationKind, Revocations, Revoked, UNRECORDED, VOID_PASSWORD_PREFIX,
-    read_replaced,
+    Replaced, Revocation, RevocationKind, RevocationPoll, Revocations, Revoked, UNRECORDED,
+    VOID_PASSWORD_PREFIX, is_temporary_mark, read_replaced,
 };
 pub use rooms::{
     MembershipFilter, ROOM_HELD_MICROS, RoomAffiliation, RoomFound, RoomGone, RoomMembership,

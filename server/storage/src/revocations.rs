@@ -19,6 +19,7 @@ mod messages;
 mod nodes;
 mod payloads;
 mod policies;
+mod poll;
 mod privacy_lists;
 mod replaced;
 mod rooms;
@@ -40,11 +41,12 @@ pub use self::items::PubsubDeletion;
 pub use self::messages::{Clearing, DeletedPeers, LostDeletion};
 pub(crate) use self::messages::{record_chat, record_tombstones};
 pub(crate) use self::policies::record_trust;
+pub use self::poll::RevocationPoll;
 pub use self::replaced::{Replaced, read_replaced};
 pub use self::rooms::VOID_PASSWORD_PREFIX;
 pub(crate) use self::roster_groups::GroupChanges;
-pub use self::subjects::RevocationKind;
 use self::subjects::Subject;
+pub use self::subjects::{RevocationKind, is_temporary_mark};
 pub(crate) use self::viewers::record_viewers;
 use crate::access::ADD_LOGOUT;
 use crate::postgres::NOW_US;
@@ -175,29 +177,15 @@ pub trait Revocations: Sql {
         self.execute(record).await.map(drop)
     }
 
-    /// Whether there are changes within `age`, and exactly those with the `known` times. It returns one row for any number.
-    async fn revocation_times_are(
+    /// Whether the changes within `age` are exactly those with the `known` times, and whether the database still has the
+    /// `witness`, a revocation that it had before. It reads one row for any number.
+    async fn revocation_poll(
         &self,
         age: Duration,
         known: &[Timestamp],
-    ) -> Result<bool, Error> {
-        // A subject's time only rises, so each change raises the count or the sum. The order and the limit keep
-        // PostgreSQL from scanning the whole table.
-        let sql = format!(
-            "WITH since AS MATERIALIZED (SELECT {} - $1 AS at)
-             SELECT (SELECT at FROM since), count(*), CAST(coalesce(sum(r.at - (SELECT at FROM since)), 0) AS bigint)
-             FROM (SELECT at FROM revocation WHERE at > (SELECT at FROM since) ORDER BY at LIMIT $2) r",
-            now(self.dialect())
-        );
-        let (micros, limit) = (age.as_micros() as i64, known.len() as i64 + 1);
-        let rows = self.select(statement!(sql, micros, limit)).await?;
-        let totals = rows.first(|row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
-        let (since, count, sum): (i64, i64, i64) = totals.unwrap_or_default();
-        let offsets = known
-            .iter()
-            .map(|at| at.0 - since)
-            .filter(|offset| *offset > 0);
-        Ok(count > 0 && offsets.clone().count() as i64 == count && offsets.sum::<i64>() == sum)
+        witness: &(String, Timestamp),
+    ) -> Result<RevocationPoll, Error> {
+        poll::run(self, age, known, witness).await
     }
 
     /// The subjects with the times of their last changes, oldest first: all, or those that changed within `age` by the database's

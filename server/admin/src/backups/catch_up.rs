@@ -202,16 +202,11 @@ async fn restart_if_missed(
             && let Ok(now) = storage.meta_get(MISSED_KEY).await
         {
             if now != before {
-                restart(&lifecycle);
+                missed::restart(&lifecycle);
             }
             return;
         }
     }
-}
-
-fn restart(lifecycle: &Lifecycle) {
-    tracing::warn!("restarting, because the server has been serving with revoked access");
-    lifecycle.restart();
 }
 
 /// Repeats a failed first attempt until it succeeds, or this future is dropped.
@@ -256,6 +251,6 @@ async fn retry(commands: &Commands) {
     };
     tracing::info!("read the erasures and revocations beside the backups");
     if has_missed {
-        restart(&live.lifecycle);
+        missed::restart(&live.lifecycle);
     }
 }

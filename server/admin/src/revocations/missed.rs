@@ -1,4 +1,5 @@
-//! Applies the revocations from the backups' destination that a server has been serving without.
+//! Applies the revocations that a server has been serving without: those in the backups' destination, or those that its database
+//! has lost meanwhile.
 //!
 //! Usually the newest revocation of a subject stands for all earlier ones. That does not hold for one that such a server has
 //! recorded meanwhile: if it has logged out a device, its revocation of the account still allows the replaced password.
@@ -6,6 +7,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
+use eider_base::lifecycle::Lifecycle;
 use eider_config::Config;
 use eider_storage::{Access, Revocation, Storage, Timestamp, identity};
 
@@ -38,6 +40,21 @@ fn is_covered_by_later(revocation: &Revocation) -> bool {
         Access::Destroyed => revocation.destroyed_history().is_none(),
         _ => !can_be_given_back(&revocation.access),
     }
+}
+
+/// Whether a database with these `times` lacks the revocation, or has a later one that was recorded without it.
+pub(super) fn is_missing(
+    revocation: &Revocation,
+    times: &HashMap<String, Timestamp>,
+    known_until: Timestamp,
+) -> bool {
+    let (at, stored) = (Some(&revocation.at), times.get(&revocation.subject));
+    at > stored || (at < stored && revocation.at > known_until)
+}
+
+pub(crate) fn restart(lifecycle: &Lifecycle) {
+    tracing::warn!("restarting, because the server has been serving with revoked access");
+    lifecycle.restart();
 }
 
 /// Applies the revocations in the directory `fetched`, and returns whether the server has missed any. It knew none after

@@ -77,6 +77,11 @@ impl RevocationKind {
     }
 }
 
+/// Whether the subject's row may be deleted again. The time of any other subject only rises, until it is forgotten.
+pub fn is_temporary_mark(subject: &str) -> bool {
+    subject.starts_with("files ")
+}
+
 pub(super) enum Subject<'a> {
     Account(Stamp),
     Token(&'a str),

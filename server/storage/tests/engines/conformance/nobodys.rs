@@ -43,7 +43,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("revocation_of_pubsub", "internal"),
     ("revocation_of_subject", "internal"),
     ("revocation_times", "internal"),
-    ("revocation_times_are", "internal"),
+    ("revocation_poll", "internal"),
     ("revocation_member_times", "internal"),
     ("revocations_forget", "internal"),
     ("revocations_settle", "internal"),
