@@ -13,6 +13,7 @@ mod describe;
 mod entries;
 mod follow;
 pub(crate) mod missed;
+mod overflow;
 mod undone;
 
 use std::collections::{HashMap, HashSet};
@@ -42,12 +43,13 @@ use crate::hosts::restored::LostErasures;
 /// The file in the data directory.
 pub const FILE: &str = "revocations";
 /// The most revocations of each kind that are kept, because they are read into memory together. The oldest are forgotten.
-const ENTRIES_MAX: [(RevocationKind, usize); 9] = [
+const ENTRIES_MAX: [(RevocationKind, usize); 10] = [
     (RevocationKind::Rights, 500_000),
     (RevocationKind::Memberships, 100_000),
     (RevocationKind::TemporaryRooms, 100_000),
     (RevocationKind::Contacts, 100_000),
     (RevocationKind::Messages, 100_000),
+    (RevocationKind::Chats, 100_000),
     (RevocationKind::Items, 100_000),
     (RevocationKind::Files, 100_000),
     (RevocationKind::Names, 200_000),
@@ -78,6 +80,8 @@ pub struct Applied {
     pub undone: usize,
     /// A phrase for everything that those would have taken away.
     pub given_back: Vec<String>,
+    /// A sentence for each kind of which the file may have forgotten revocations since the backup.
+    pub overflows: Vec<String>,
     pub damaged_lines: usize,
 }
 
@@ -100,7 +104,7 @@ pub async fn apply(
 async fn apply_entries(
     storage: &dyn Storage,
     config: &Config,
-    entries: Entries,
+    mut entries: Entries,
     undo_since: Option<Timestamp>,
     superseded: &HashSet<String>,
 ) -> Result<Applied, Error> {
@@ -125,12 +129,14 @@ async fn apply_entries(
         (is_newer || superseded.contains(&one.subject)) && !is_outdated
     };
 
+    // A backup from before version 0.6 may have no id.
+    let is_own = |id: &String| ids.is_empty() || id.is_empty() || ids.contains(id);
+    entries.all.retain(|(database, _), _| is_own(database));
+    let newest = Vec::from_iter(entries.all.values().map(|history| &history.newest));
+    applied.overflows = overflow::warnings(&newest, is_lost);
+
     let (mut lost, mut undone) = (Vec::new(), Vec::new());
-    for ((database, _), history) in entries.all {
-        // A backup from before version 0.6 may have no id.
-        if !ids.is_empty() && !database.is_empty() && !ids.contains(&database) {
-            continue;
-        }
+    for history in entries.all.into_values() {
         applied.newest = applied.newest.max(Some(history.newest.at));
         if !is_lost(&history.newest) {
             continue;
@@ -202,8 +208,7 @@ async fn repeat(
     }
     lost.extend(histories);
 
-    let is_deletion =
-        |one: &mut Revocation| RevocationKind::of(&one.subject) == RevocationKind::Messages;
+    let is_deletion = |one: &mut Revocation| RevocationKind::of(&one.subject).deletes_texts();
     let deletions = Vec::from_iter(lost.extract_if(.., is_deletion));
     let mut changes = Vec::new();
     for one in &lost {
@@ -284,7 +289,7 @@ pub async fn apply_at_start(
 fn log_applied(result: Result<Applied, Error>) -> Result<(), eider_storage::Error> {
     match result {
         Ok(applied) => {
-            for change in applied.changes {
+            for change in applied.changes.iter().chain(&applied.overflows) {
                 tracing::warn!("the database was restored: {change}");
             }
         }
@@ -518,9 +523,10 @@ mod tests {
 
     #[test]
     fn many_retractions_displace_only_older_retractions() {
-        let mut times = vec![("token a".to_owned(), Timestamp(0))];
+        let others = ["token a", "chat 1 1 1", "cleared 1 1"];
+        let mut times = Vec::from_iter(others.map(|subject| (subject.to_owned(), Timestamp(0))));
         times.extend((1..=100_001).map(|at| (format!("message 1 1 {at}"), Timestamp(at))));
-        assert_eq!(forgotten(&times), [&times[1]]);
+        assert_eq!(forgotten(&times), [&times[others.len()]]);
     }
 
     #[test]

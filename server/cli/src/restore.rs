@@ -361,6 +361,7 @@ async fn keep_revocations(
             "to undo an accident or an intruder's changes as well, restore again with --undo-since TIME",
         );
     }
+    applied.overflows.iter().for_each(output::warn);
     if applied.damaged_lines > 0 {
         output::warn(format_args!(
             "{} has damaged lines, whose revocations are not known: {}",

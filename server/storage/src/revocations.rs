@@ -327,7 +327,8 @@ pub trait Revocations: Sql {
         Ok(plan.unwrap_or_default().revoked)
     }
 
-    /// What a revocation of the kind [`RevocationKind::Messages`] has deleted. `None` if the archive's owner does not exist.
+    /// What a revocation that [deletes texts](RevocationKind::deletes_texts) has deleted. `None` if the archive's owner does not
+    /// exist.
     async fn revocation_deletion(
         &self,
         revocation: &Revocation,

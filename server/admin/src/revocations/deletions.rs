@@ -45,7 +45,7 @@ pub(super) async fn end_rooms(
 }
 
 /// The deletions of the archives of destroyed rooms. Rooms that the database lacks are left out, because their records would
-/// displace those of retractions.
+/// displace those of deleted chats.
 pub(super) async fn destroyed_histories(
     storage: &dyn Storage,
     lost: &[Revocation],

@@ -19,7 +19,7 @@ pub(super) async fn describe(
 
     let (mut phrases, mut messages, mut chats) = (Vec::new(), 0, 0);
     for revocation in undone {
-        if RevocationKind::of(&revocation.subject) != RevocationKind::Messages {
+        if !RevocationKind::of(&revocation.subject).deletes_texts() {
             let mut effects = storage.revocation_effects(revocation).await?;
             effects.retain(|effect| !stays_revoked(effect));
             phrases.extend(effects.into_iter().map(phrase));

@@ -48,6 +48,8 @@ pub enum RevocationKind {
     /// Block lists and rosters.
     Contacts,
     Messages,
+    /// Deleted chats, cleared archives and fields of vCards.
+    Chats,
     /// Deleted pubsub nodes and items, and other details.
     Items,
     Files,
@@ -66,7 +68,8 @@ impl RevocationKind {
             Some("address") => RevocationKind::RoomAddresses,
             Some("temporary") => RevocationKind::TemporaryRooms,
             Some("blocks" | "contacts") => RevocationKind::Contacts,
-            Some("message" | "chat" | "cleared") => RevocationKind::Messages,
+            Some("message") => RevocationKind::Messages,
+            Some("chat" | "cleared") => RevocationKind::Chats,
             Some("deleted" | "purged" | "item" | "profile" | "subject" | "report") => {
                 RevocationKind::Items
             }
@@ -74,6 +77,11 @@ impl RevocationKind {
             _ if subject.starts_with("meta name_taken/") => RevocationKind::Names,
             _ => RevocationKind::Rights,
         }
+    }
+
+    /// Whether a lost revocation of this kind is a [`LostDeletion`](crate::LostDeletion), which this crate cannot repeat.
+    pub fn deletes_texts(self) -> bool {
+        matches!(self, RevocationKind::Messages | RevocationKind::Chats)
     }
 }
 
