@@ -328,6 +328,7 @@ test("an archived error fails its message or edit, unless that has arrived after
   assert.deepEqual(shown(refusal(1)), [["failed", true]]);
   assert.deepEqual(shown(refusal(1), receipt(1)), [["delivered", false]]);
   assert.deepEqual(shown(refusal(1), marker), [["read", false]]);
+  assert.deepEqual(shown(refusal(1), anna(2, retract(1)), refusal(2)), [["sent", false]]);
   assert.deepEqual(shown(receipt(1), anna(2, edit(1, "b")), refusal(2)), [["delivered", true]]);
 });
 

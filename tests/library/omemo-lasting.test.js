@@ -330,6 +330,27 @@ describe("lasting encryption", { concurrency: 3 }, () => {
     assert.equal(await (await fileAt(copy.file.url)).text(), "content");
   });
 
+  test("a file that was retried after a late refusal outlasts the discarded message", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    // Without him, no receipt disproves the refusal.
+    await bert.chat.close();
+    const file = new File(["content"], "plan.txt");
+    await anna.with(bert).send({ file }, { waitUntilStored: true });
+    const first = () => anna.messages(bert)[2];
+    const { ids } = await eventually(() => (first()?.ids.stanza ? first() : false));
+    const error = "<error type='cancel'><service-unavailable/></error>";
+    anna.receive(`<message type='error' from='${bert.address}' id='${ids.id}'>${error}</message>`);
+    await equals(() => first().state, "failed");
+
+    const failed = first();
+    await anna.with(bert).retry(failed);
+    assert.ok(await anna.with(bert).discard(failed));
+    await anna.drained();
+    await equals(() => [first().retracted?.by, first().error], ["sender", undefined]);
+    await equals(async () => (await fileAt(failed.file.url)).status, 404);
+    assert.equal((await fileAt(anna.messages(bert)[3].file.url)).status, 200);
+  });
+
   test("a search in an encrypted chat stays on the device", async (t) => {
     const [anna, bert] = await encryptedChat(t);
     const find = async (words) =>

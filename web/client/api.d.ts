@@ -345,7 +345,10 @@ export interface Conversation {
     retract(message: Message): Promise<void>;
     /** Queues a message that has an `error` again, or its failed changes. `keepsMetadata` overrides `cannot-remove-location`. */
     retry(message: Message, options?: Pick<SendOptions, 'keepsMetadata'>): Promise<void>;
-    /** Removes a message or its changes from the outbox. Returns false if it is too late for that. */
+    /**
+     * Removes a message or its changes from the outbox. Returns false if it is too late for that. A message that has failed
+     * after the server had stored it is retracted.
+     */
     discard(message: Message): Promise<boolean>;
 
     /**

@@ -4,7 +4,7 @@ import { Draft } from './draft.js';
 import { ChatError, invalid, logUnexpected } from './errors.js';
 import { deletePrivate, deleteSeen } from './list/deletion.js';
 import { elementsOf } from './messages/data.js';
-import { infoOf } from './messages/files.js';
+import { infoOf, isEncryptedUrl } from './messages/files.js';
 import { fold } from './messages/fold.js';
 import { keepMentions, mentionsUser } from './messages/mentions.js';
 import { furthest, readUpTo } from './messages/readable.js';
@@ -231,15 +231,26 @@ export class Conversation {
                 .get()
                 .filter((entry) => entry.replaces && entry.changes === key);
             await this.#parts.outbox.discard(this.address, key);
-            await this.#queue(withText(message, edits.at(-1)?.text ?? text));
+            const payload = withText(message, edits.at(-1)?.text ?? text);
+            // The server cannot see that two encrypted messages share a file, and would delete it with either.
+            await this.#queue(
+                isEncryptedUrl(payload.url)
+                    ? { ...payload, uri: payload.url, url: undefined, keepsMetadata: true }
+                    : payload,
+            );
         } else {
             await this.#parts.outbox.retry(this.address, key, options.keepsMetadata);
         }
     }
 
     /** @param {api.Message} message */
-    discard(message) {
-        return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
+    async discard(message) {
+        const { key, state, ids } = message;
+        const isRemoved = await this.#inTurn(() => this.#parts.outbox.discard(this.address, key));
+        if (state !== 'failed' || !ids.stanza) return isRemoved;
+        // The user's own archive has it.
+        await this.retract(message);
+        return true;
     }
 
     /** @param {api.Message} given @param {{includesUnreadable?: boolean, isPrivate?: boolean}} options */

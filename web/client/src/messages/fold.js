@@ -123,10 +123,11 @@ export function foldEach(records, hasOlder) {
         if (record.kind === 'error') errors.push({ own, record });
     }
 
-    // A receipt or a marker disproves an error, whichever has come first.
+    // A receipt or a marker disproves an error, whichever has come first. A retracted message has nothing left to retry.
     for (const { own, record } of errors) {
         const isForOriginal = own.record.ids.id === record.target;
-        if (confirmed.has(record.target) || (isForOriginal && own.state !== 'sent')) continue;
+        const isSettled = isForOriginal && (own.retracted || own.state !== 'sent');
+        if (confirmed.has(record.target) || isSettled) continue;
         own.error = record.error;
         if (isForOriginal) own.state = 'failed';
     }

@@ -19,7 +19,7 @@ import { guardUnloading } from './unloading.js';
  * @typedef {object} Payload
  * @property {string} [text]
  * @property {FileInfo} [file] Without a `uri` or a `url`, its bytes are stored separately.
- * @property {string} [uri] Where the device has the file.
+ * @property {string} [uri] Where the device has the file, or the encrypted link of a retried message.
  * @property {string} [url] The uploaded file.
  * @property {boolean} [keepsMetadata] The file is uploaded unchanged.
  * @property {{id: string, to?: string, text: string, time?: number, isEncrypted?: boolean}} [reply]

@@ -6,12 +6,12 @@
 /** @param {Entry} entry */
 const uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
 
-/** The forwards that have no copy of these files yet, including failed ones. @param {Entry[]} all @param {readonly string[]} urls */
+/**
+ * The forwards and retries that have no copy of these files yet, including failed ones.
+ * @param {Entry[]} all @param {readonly string[]} urls
+ */
 export const forwardsOf = (all, urls) =>
-    all.filter(
-        ({ isForwarded, uri, url = uri }) =>
-            isForwarded && uri && url === uri && urls.includes(uri),
-    );
+    all.filter(({ uri, url = uri }) => uri && url === uri && urls.includes(uri));
 
 /** @param {Entry[]} all @param {readonly string[]} urls */
 export const isBeingCopied = (all, urls) => forwardsOf(all, urls).some(({ failure }) => !failure);

@@ -58,7 +58,7 @@ export async function upload(session, connection, outbox, entry) {
     }
     beat();
     try {
-        const original = await (entry.isForwarded
+        const original = await (entry.isForwarded || isEncryptedUrl(entry.uri)
             ? copyOf(session, connection, entry)
             : bodyOf(session, entry));
         const body = original && !entry.keepsMetadata ? await cleaned(original, entry) : original;
@@ -232,10 +232,10 @@ export async function deleteFiles({ services }, connection, urls) {
 }
 
 /** @param {Session} session @param {Connection} connection @param {Entry} entry */
-async function copyOf(session, connection, { uri = '', isEncrypted, file: info }) {
+async function copyOf(session, connection, { uri = '', isEncrypted, isForwarded, file: info }) {
     const url = webUrlOf(uri);
-    // The link of an encrypted file has its key, so an unencrypted conversation can get only a copy.
-    const needsCopy = isEncryptedUrl(uri) && !isEncrypted;
+    // The link of an encrypted file has its key, so an unencrypted conversation can get only a copy. So can a retry.
+    const needsCopy = isEncryptedUrl(uri) && !(isEncrypted && isForwarded);
     const file =
         needsCopy || isOnOwnServer(session, url)
             ? await download(session, connection, url)
