@@ -87,6 +87,20 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
       });
     });
 
+  test("hides the members of a group of the classic client, until it is private again", async (t) => {
+    const [anna] = await people(t, server, "anna");
+    for (const opener of ["a command", "another app"]) {
+      const group = await privateGroup(anna);
+      await server.command("room", "set", group, "announcemembers=0");
+      await OPENERS[opener](anna, group);
+      assert.doesNotMatch(await visit(group, () => anna.say(group, "public")), NAMES, opener);
+
+      await anna.chat.groups.setPublic(group, false);
+      await restart(anna);
+      assert.match((await anna.say(group, "private")).nickname, NAMES, opener);
+    }
+  });
+
   test("shows no name if it is opened while the server is stopped", async (t) => {
     const stopped = await new Eider({ number: 1 }).start();
     const [anna, bert] = await people(t, stopped, "anna", "bert");

@@ -1,7 +1,7 @@
 //! Hides the members of a private group that is opened, because they have not chosen to show themselves to strangers.
 //!
 //! The change that opens the room also hides addresses and presence, and holds each member to a random nickname. That happens
-//! for every group that the client library has created and every room of a shared group, whoever opens it, and for any other room
+//! for every group that a web client has created and every room of a shared group, whoever opens it, and for any other room
 //! whose owner asks for it. Every room that is opened keeps its lists of members from strangers.
 
 use std::collections::HashSet;
@@ -19,15 +19,17 @@ use crate::nick;
 const HIDE_MEMBERS: &str = "x-muc#roomconfig_hidemembers";
 const MEMBERS_ONLY: &str = "muc#roomconfig_membersonly";
 const WHOIS: &str = "muc#roomconfig_whois";
+/// "Make group private" shows the members again only in a room with this setting.
+const ANNOUNCE_MEMBERS: &str = "x-muc#roomconfig_announcemembers";
 const HIDDEN_MEMBERS: [(&str, &str); 3] = [
     (WHOIS, "moderators"),
     ("muc#roomconfig_presencebroadcast", "moderator"),
     ("x-muc#roomconfig_reservednick", "1"),
 ];
 
-/// Adds the settings that hide the members, unless the form has values for them.
-fn add_hiding_fields(form: &mut Form) {
-    for (var, value) in HIDDEN_MEMBERS {
+/// Adds the settings, unless the form has values for them.
+fn add_fields(form: &mut Form, settings: &[(&str, &str)]) {
+    for &(var, value) in settings {
         if form.field(var).is_none() {
             let field = Field::new(var, FieldKind::TextSingle).value(value);
             form.fields.push(field);
@@ -47,17 +49,28 @@ pub(crate) fn neutral_nick(is_free: impl Fn(&str) -> bool) -> String {
 }
 
 impl RoomConfig {
-    /// Whether the room with this address is from `groups.create` of the client library, which `/chat` uses too. Such a group
-    /// stores no mark, but announces its members, and has a name of 12 hexadecimal digits.
-    fn is_library_group(&self, room: &str) -> bool {
+    /// Whether the room with this address is from `/chat`, the client library or the classic client. Such a group stores no
+    /// mark, but has a name of 12 hexadecimal digits, and shows addresses or announces its members.
+    fn is_web_group(&self, room: &str) -> bool {
         let (name, _) = room.split_once('@').unwrap_or_default();
         let is_generated = name.len() == 12 && name.bytes().all(|one| one.is_ascii_hexdigit());
-        self.announces_members && is_generated
+        is_generated && (self.shows_jids || self.announces_members)
     }
 
     /// Whether Eider, and not a person, has chosen that the room shows addresses. The room of a shared group is its own owner.
+    /// A room without rows is only being created.
     fn is_private_group(&self, room: &str, known: &Affiliations) -> bool {
-        self.is_library_group(room) || known.owners.contains(room)
+        let exists = *known != Affiliations::default();
+        (exists && self.is_web_group(room)) || known.owners.contains(room)
+    }
+
+    /// The settings that hide the members of the room with this address.
+    fn hiding_settings(&self, room: &str) -> Vec<(&'static str, &'static str)> {
+        let mut settings = HIDDEN_MEMBERS.to_vec();
+        if self.is_web_group(room) {
+            settings.push((ANNOUNCE_MEMBERS, "1"));
+        }
+        settings
     }
 
     fn is_opened_by(&self, form: &Form) -> bool {
@@ -78,10 +91,12 @@ impl RoomConfig {
             return false;
         }
 
-        let hiding = HIDDEN_MEMBERS.map(|(var, _)| Some(var));
-        form.fields
-            .retain(|field| !hiding.contains(&field.var.as_deref()));
-        add_hiding_fields(form);
+        let settings = self.hiding_settings(room);
+        for &(var, _) in &settings {
+            form.fields
+                .retain(|field| field.var.as_deref() != Some(var));
+        }
+        add_fields(form, &settings);
         true
     }
 
@@ -97,7 +112,7 @@ impl RoomConfig {
             return false;
         }
 
-        add_hiding_fields(form);
+        add_fields(form, &self.hiding_settings(room));
         true
     }
 
