@@ -34,11 +34,19 @@ describe("verified people", { concurrency: 3 }, () => {
     await trust(anna, bert, "verified");
     const later = await open(t, bert.address);
 
-    await anna.say(bert, "third");
-    for (const tab of [bert, earlier]) await tab.sees(anna, "third");
-    await later.say(anna, "fourth");
-    await equals(() => shown(later, anna).slice(2), ["not-for-this-device", "fourth"]);
-    await equals(() => shown(anna, bert).slice(2), ["third", "untrusted"]);
+    await anna.with(bert).send({ text: "held" });
+    const held = await failed(anna, bert);
+    assert.equal(held.error.code, "missing-keys");
+    await anna.with(bert).discard(held);
+
+    // The decision can wait in a group in which she has left him out.
+    const group = await anna.chat.groups.create({ name: "Trip", members: [bert.address] });
+    await anna.omemo.setEncrypted(group, true);
+    await anna.omemo.leaveOut(group, [bert.address]);
+    await anna.with(group).send({ text: "to the others" }, { waitUntilStored: true });
+
+    await later.say(anna, "third");
+    await equals(() => shown(anna, bert).slice(2), ["untrusted"]);
     const { missing, waiting } = await anna.omemo.checkKeys(bert.address);
     assert.deepEqual(
       [missing, waiting.map(({ person, id, trust }) => [person, id, trust])],
@@ -47,9 +55,9 @@ describe("verified people", { concurrency: 3 }, () => {
     assert.ok(!anna.sent.join().includes(`rid="${later.id}"`));
 
     await trust(anna, later, "trusted");
-    await anna.say(bert, "fifth");
-    await later.sees(anna, "fifth");
-    await equals(() => shown(anna, bert).slice(2), ["third", "fourth", "fifth"]);
+    await anna.say(bert, "fourth");
+    for (const tab of [bert, earlier, later]) await tab.sees(anna, "fourth");
+    await equals(() => shown(anna, bert).slice(2), ["third", "fourth"]);
   });
 
   test("distrusting the verified device does not let the next one in, nor its key under another id", async (t) => {
@@ -102,12 +110,9 @@ describe("verified people", { concurrency: 3 }, () => {
     await publish(server, bert.address, "devicelist", listOf(bert.id, hidden.id));
     for (const tab of [anna, laptop]) {
       await reload(tab);
-      tab.sent = [];
-      await tab.say(bert, tab === anna ? "fifth" : "sixth");
-      const frame = await eventually(
-        () => tab.sent.findLast((one) => one.includes("<payload")) ?? false,
-      );
-      assert.ok(frame.includes(`rid="${bert.id}"`) && !frame.includes(`rid="${hidden.id}"`));
+      await assert.rejects(tab.with(bert).send({ text: "fifth" }, { waitUntilStored: true }), {
+        code: "missing-keys",
+      });
       assert.equal(await trustIn(tab, hidden), "distrusted, waiting");
     }
   });
@@ -157,9 +162,8 @@ describe("verified people", { concurrency: 3 }, () => {
     assert.equal(await trustIn(anna, later), "distrusted, waiting");
   });
 
-  test("with asksUser, nothing is sent until she has decided, also about her own devices", async (t) => {
+  test("nothing is sent until she has decided, also about her own devices", async (t) => {
     const [anna, bert] = await encryptedChat(t);
-    await reload(anna, { asksUser: true });
     await trust(anna, await open(t, anna.address), "verified");
     const intruder = await open(t, anna.address);
 

@@ -76,7 +76,8 @@ export class Sender {
                     `There are no trusted keys for ${missing.join(', ')}.`,
                 );
 
-            const [waiting] = this.#base.asksUser ? waitingDevices(readers) : [];
+            // It may be the only device that its owner still has.
+            const waiting = waitingDevices(readers).find(({ person }) => !leftOut.includes(person));
             if (waiting)
                 throw new tools.ChatError(
                     'missing-keys',
