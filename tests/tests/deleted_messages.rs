@@ -118,6 +118,33 @@ async fn export(server: &Server) -> Result<String> {
     Ok(directory)
 }
 
+/// Bert is offline, so the replies are both in his archive and among his offline messages.
+async fn expect_export_to_quote_only_what_stays(server: &Server) -> Result<()> {
+    let mut stanzas = String::new();
+    for (id, word) in [("r", "regret"), ("t", "truth")] {
+        let reply = format!(
+            "<body>{word}: about {id}</body><reply xmlns='urn:xmpp:reply:0' id='{id}'/>\
+             <fallback xmlns='urn:xmpp:fallback:0' for='urn:xmpp:reply:0'><body start='0' end='{}'/></fallback>",
+            word.len() + 2
+        );
+        stanzas += &chat(id, &format!("<body>{word}</body>"));
+        stanzas += &chat(&format!("re-{id}"), &reply);
+    }
+    stanzas += &chat("x", "<retract xmlns='urn:xmpp:message-retract:1' id='r'/>");
+    exchange(&mut log_in(server, "anna").await?, &stanzas).await?;
+
+    let directory = export(server).await?;
+    for user in ["anna", "bert"] {
+        let file = std::fs::read_to_string(format!("{directory}/localhost/{user}.xml"))?;
+        ensure!(
+            file.contains(">about r<") && file.contains(">truth: about t<"),
+            "{file}"
+        );
+        ensure!(!file.contains("regret"), "{file}");
+    }
+    Ok(())
+}
+
 #[tokio::test]
 async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
     let erasing = "archive.admin_access = true\nhosts = [{ name = 'localhost', archive_force = 'on', erase_retracted = true }]";
@@ -131,6 +158,7 @@ async fn only_the_contacts_copy_of_a_deleted_chat_stays() -> Result<()> {
         let flag = format!("\"keeps_remote_groups\":{}", config == erasing);
         let settings = get(&server, "/chat/server.json", "Host: localhost\r\n").await?;
         settings.expect(200, &[&flag]);
+        expect_export_to_quote_only_what_stays(&server).await?;
     }
     Ok(())
 }

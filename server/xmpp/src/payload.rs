@@ -35,6 +35,7 @@ pub mod private;
 pub mod privilege;
 pub mod pubsub;
 pub mod push;
+pub mod quotation;
 pub mod references;
 pub mod register;
 pub mod reporting;

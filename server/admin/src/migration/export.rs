@@ -11,6 +11,7 @@ mod logouts;
 mod nodes;
 mod output;
 mod prosody;
+mod quotations;
 mod room;
 pub(crate) mod settings;
 mod uploads;

@@ -17,6 +17,7 @@ use eider_xmpp::stanza::{Child, Stanza};
 
 use super::output::Output;
 use super::prosody::OfflineList;
+use super::quotations::Quotations;
 use super::{Error, Export, PAGE_ROWS, Reader};
 
 /// The bytes of stanzas that one query reads, beyond the first stanza.
@@ -144,6 +145,7 @@ impl Export {
         let host = jid.rsplit('@').next().unwrap_or(jid);
         let mut after = account.watermark.acked_up_to;
         let deletions = self.deletions(account.id).await?;
+        let mut quotations = Quotations::of(account.id, jid);
         out.open("offline-messages", &[]);
         loop {
             let page = self
@@ -154,9 +156,12 @@ impl Export {
                 if row.flags.archived && deletions.hides(row) {
                     continue;
                 }
-                let Some(message) = self.message(account.id, jid, row) else {
+                let Some(mut message) = self.message(account.id, jid, row) else {
                     continue;
                 };
+                quotations
+                    .remove_if_deleted(self, &mut message.stanza)
+                    .await?;
                 // A notification of a mention is left out if the room message has since been retracted or deleted. `message` has
                 // already counted it.
                 if is_withdrawn_mention(&*self.storage, &self.ids, &self.config, &message.stanza)
@@ -217,12 +222,16 @@ impl Export {
             Some(_) => None,
             None => Some(self.deletions(owner).await?),
         };
+        let mut quotations = Quotations::of(owner, jid);
         out.open("archive", &[("xmlns", ns::PIE_MAM)]);
         loop {
             let page = self.storage.archive_query(owner, &filter, &request).await?;
             for row in &page.rows {
                 let is_deleted = deletions.as_ref().is_some_and(|all| all.hides(row));
-                if !is_deleted && let Some(message) = self.message(owner, jid, row) {
+                if !is_deleted && let Some(mut message) = self.message(owner, jid, row) {
+                    quotations
+                        .remove_if_deleted(self, &mut message.stanza)
+                        .await?;
                     let sender = match hidden.as_ref().map(|all| all.has(row, &message.stanza)) {
                         Some(false) => sender(row, jid, "sender"),
                         // Prosody has no use for a hidden sender.
