@@ -219,6 +219,12 @@ impl Affiliations {
         row.map(|row| row.since)
     }
 
+    /// The start of the newest member or subscriber. `None` if all began before the first message.
+    pub fn latest_start(&self) -> Option<Position> {
+        let starts = self.by_jid.values().map(|entry| entry.since);
+        starts.max().filter(|start| *start > Position(0))
+    }
+
     /// The JIDs whose entries must be deleted when an account or a host is removed. For a host, these are its domain and all
     /// its addresses, except banned ones.
     pub fn entries_removed_with(&self, gone: &BareJid) -> Vec<&String> {

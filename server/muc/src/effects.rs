@@ -118,6 +118,7 @@ impl Task {
                 self.commit(stanza, sender, is_archived, nothing, done.take())
                     .await;
             }
+            Effect::Correct(correction) => return Box::pin(self.correct(*correction)).await,
             Effect::Withhold(withheld) => self.withhold(*withheld, done.take()),
             Effect::Store(change, update) => return self.store(change, update).await,
             Effect::Post(notification) => self.post_all(*notification, queue, done.take()),

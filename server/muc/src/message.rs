@@ -166,8 +166,13 @@ impl Room {
         // `is_kept` rejects messages without lasting content, such as chat states, and those whose hints forbid archiving.
         let is_forced = self.limits.keeps_everything && hints::is_kept_by_force(&message);
         let to_archive = self.may_archive() && (is_forced || hints::is_kept(&message));
+        let message = self.without_hidden_quotation(message);
         if to_archive {
             self.store_boundaries(out);
+            if let Some(correction) = self.correction(input, &message) {
+                out.0.push(Effect::Correct(Box::new(correction)));
+                return Ok(());
+            }
         }
         out.0.push(Effect::Commit {
             stanza: message,

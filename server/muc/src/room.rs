@@ -34,6 +34,7 @@ use crate::contact_policies::PolicyCheck;
 use crate::earlier_pseudonyms::EarlierPseudonyms;
 use crate::forwarded_requests::ForwardedRequests;
 use crate::granted_roles::GrantedRoles;
+use crate::hidden_history::Correction;
 use crate::hidden_members::ShownNicks;
 use crate::history::{History, delayed};
 use crate::large_rooms::Audience;
@@ -148,6 +149,8 @@ pub enum Effect {
         sender: Jid,
         is_archived: bool,
     },
+    /// Commits a correction, unless its original is hidden from a member.
+    Correct(Box<Correction>),
     /// Reflects a message only to its sender, in a large room.
     Withhold(Box<Withheld>),
     /// Stores a change, which then returns to the room as [`Event::Stored`].

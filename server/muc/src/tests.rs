@@ -195,6 +195,7 @@ impl Bench {
                 Effect::Account(..)
                 | Effect::Archive(..)
                 | Effect::Card(..)
+                | Effect::Correct(..)
                 | Effect::Read(..)
                 | Effect::NotifyAbsent(..)
                 | Effect::Publish(_)
