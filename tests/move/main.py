@@ -11,7 +11,7 @@ import out
 import prosody
 import subscriptions
 from kills import KILLS_PER_IMPORT, import_with_kills
-from servers import NEW_ADDRESS, OLD_ADDRESS, Domain, Eider, Source
+from servers import NEW_ADDRESS, OLD_ADDRESS, WITH_HISTORY, Domain, Eider, Source
 from steps import step
 from users import NAMES, Users
 
@@ -32,6 +32,7 @@ BULK = 600
 
 def import_into(eider: Eider, arguments: list[str | Path], chance: random.Random | None, running: bool) -> None:
     """The import's exit code says that nothing was skipped."""
+    arguments = [*arguments, WITH_HISTORY]
     if chance:
         return import_with_kills(eider, arguments, chance, running)
     if running:

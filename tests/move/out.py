@@ -8,7 +8,7 @@ from typing import Any
 from xml.etree.ElementTree import Element, parse
 
 from prosody import Files
-from servers import DOMAIN, NEW_ADDRESS, OLD_ADDRESS, PASSWORD, Domain, Eider
+from servers import DOMAIN, NEW_ADDRESS, OLD_ADDRESS, PASSWORD, WITH_HISTORY, Domain, Eider
 from steps import run, step
 from users import BOOKMARKS, NAMES, Users, archive, items
 
@@ -145,7 +145,7 @@ async def round_trips(directory: Path, domain: Domain, binary: Path) -> None:
         first.stop()
         exported = export(first)
     with step("out: another Eider imports it, and exports the same"):
-        second.run("import", exported)
+        second.run("import", exported, WITH_HISTORY)
         compare(exported, export(second), BY_EIDER)
     with step("out: the clients find everything there"):
         second.start()

@@ -10,7 +10,7 @@ from xml.etree.ElementTree import Element
 
 import ejabberd
 from client import TIMEOUT, Client
-from servers import DOMAIN, NEW_ADDRESS, OLD_ADDRESS, ROOMS, Domain, Eider
+from servers import DOMAIN, NEW_ADDRESS, OLD_ADDRESS, ROOMS, WITH_HISTORY, Domain, Eider
 from slixmpp.exceptions import IqError
 from steps import step
 
@@ -172,7 +172,7 @@ async def move(old: Mnesia, eider: Eider, domain: Domain) -> None:
         old.start(NAMES)
         theirs = await use(domain, f"old@{ROOMS}")
     with step("subscriptions: its group works after an import"):
-        eider.run("import", *old.stop_and_export()[:3])
+        eider.run("import", *old.stop_and_export()[:3], WITH_HISTORY)
         domain.point_to(NEW_ADDRESS)
         eider.start()
         anna, bert = (App(name, domain, f"old@{ROOMS}") for name in NAMES[:2])

@@ -3,6 +3,7 @@
 mod absent;
 mod checks;
 mod estimate;
+mod open_rooms;
 mod removals;
 mod report;
 mod send;
@@ -21,6 +22,7 @@ use eider_import::staging::{self, Staging};
 use eider_import::{Error, Source};
 use rustix::fs::{Access, access};
 
+use self::open_rooms::OpenRooms;
 use self::removals::Removals;
 use self::target::Target;
 use crate::progress_bar::ProgressBar;
@@ -50,9 +52,9 @@ pub struct Import {
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
-    /// Go on even if remote users can then join the open rooms of a server that kept them out
-    #[arg(long)]
-    open_rooms: bool,
+    /// Let users of any server join the imported open rooms; add their history only if the old server federated with everybody
+    #[arg(long, value_name = "HISTORY")]
+    open_rooms: Option<OpenRooms>,
     /// Also import accounts and rooms that were imported before and have been removed since, and give data and rights to accounts whose names users have chosen
     #[arg(long)]
     recreate: bool,

@@ -182,7 +182,7 @@ impl<'a> Reader<'a> {
             .filter(|name| !name.is_empty())
             .ok_or(Error::HostNeeded)?;
         if self.was_closed() {
-            self.sink.closed_host(&self.host);
+            self.sink.federation(&self.host, false);
         }
         if !self
             .passwords

@@ -273,6 +273,9 @@ pub struct PrivatePast {
     pub unlogged_until: Option<i64>,
     pub has_private_subject: bool,
     pub has_private_data: bool,
+    /// Whether all that the old server has is only for members. The server remembers this for later passes.
+    #[serde(default)]
+    pub is_withheld: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -150,8 +150,8 @@ pub trait Sink {
         Ok(())
     }
 
-    /// Declares that a host did not federate, or only with listed servers. Most formats do not tell.
-    fn closed_host(&mut self, _host: &str) {}
+    /// Declares that a host admitted users of any server, or that it did not. Most formats do not tell.
+    fn federation(&mut self, _host: &str, _is_open: bool) {}
 
     /// Declares that the source has a host's whole pubsub service, even if that is empty. Its nodes and items follow as records
     /// of the host.

@@ -17,7 +17,7 @@ mod coverage;
 mod open_rooms;
 mod report;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -85,8 +85,10 @@ pub struct Staging {
     counts: BTreeMap<(String, Kind), Counts>,
     /// The hosts whose account source supplies shared groups.
     hosts_with_directory: Vec<String>,
-    /// The hosts that did not federate with every server.
-    closed_hosts: Vec<String>,
+    /// Whether each host admitted users of any server, if the data shows it.
+    federation: BTreeMap<String, bool>,
+    /// The ids of the rooms that were passed to [`Staging::withhold_history`].
+    withheld_rooms: BTreeSet<i64>,
     /// The domain of each host's pubsub service, if the data has it.
     pubsub_services: BTreeMap<String, String>,
 }
@@ -139,7 +141,8 @@ impl Staging {
             source: 0,
             counts: BTreeMap::new(),
             hosts_with_directory: Vec::new(),
-            closed_hosts: Vec::new(),
+            federation: BTreeMap::new(),
+            withheld_rooms: BTreeSet::new(),
             pubsub_services: BTreeMap::new(),
         })
     }
@@ -472,8 +475,10 @@ impl Sink for Staging {
         Ok(())
     }
 
-    fn closed_host(&mut self, host: &str) {
-        self.closed_hosts.push(prepared_host(host));
+    fn federation(&mut self, host: &str, is_open: bool) {
+        if self.federation.len() < COUNTS_MAX {
+            *self.federation.entry(prepared_host(host)).or_insert(true) &= is_open;
+        }
     }
 
     fn private_past(&mut self, room: &Owner, until: i64) -> Result<(), Error> {

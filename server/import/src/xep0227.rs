@@ -237,6 +237,11 @@ impl<'a> Reader<'a> {
             &mut |reader, document, child| match (child.ns(), child.name()) {
                 (ns::PIE, "user") => reader.user(document, &child, host),
                 (ns::EIDER_EXPORT, "room") => reader.room(document, &child, host),
+                (ns::EIDER_EXPORT, "federation") => {
+                    let is_open = child.attr("open") == Some("true");
+                    reader.sink.federation(host, is_open);
+                    Ok(())
+                }
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
                 (ns::EIDER_EXPORT, "default-policy") => reader.convert(
                     document,

@@ -1,7 +1,7 @@
 //! Evaluates `federation.rules`: which addresses may communicate, and which authentication and TLS version a remote server needs.
 
 use eider_config::{
-    Config, Direction, FederationRule, SERVERS, ServerProof, TlsVersion, is_within,
+    Config, Direction, FederationRule, Host, SERVERS, ServerProof, TlsVersion, is_within,
 };
 use eider_core::ban_lists::{BanLists, Source};
 use eider_xmpp::jid::Jid;
@@ -66,6 +66,16 @@ pub(crate) fn allows_stanza(
     config.federation.enabled && matching.find(applies).is_none_or(|rule| rule.allow)
 }
 
+/// Whether a user of a server that the configuration does not name may use the host's rooms.
+pub fn admits_any_server(config: &Config, host: &Host) -> bool {
+    let Ok(stranger) = Jid::parse("user@unnamed.invalid") else {
+        return false;
+    };
+    let (lists, service) = (BanLists::default(), host.rooms_domain());
+    let is_allowed = |direction| allows_stanza(config, &lists, &service, &stranger, direction);
+    host.allowlist.is_empty() && is_allowed(Direction::Incoming) && is_allowed(Direction::Outgoing)
+}
+
 fn is_on_ban_list(config: &Config, lists: &BanLists, list: &str, theirs: &Jid) -> bool {
     let list = Source::of_rule(config, list);
     list.is_some_and(|list| lists.has(&list, &theirs.bare()))
@@ -111,6 +121,24 @@ mod tests {
     fn allows_stanza(config: &Config, ours: &str, theirs: &str, direction: Direction) -> bool {
         let theirs = Jid::parse(theirs).expect("a JID");
         super::allows_stanza(config, &BanLists::default(), ours, &theirs, direction)
+    }
+
+    #[test]
+    fn an_exception_for_one_account_does_not_admit_any_server() {
+        for (rules, is_admitted) in [
+            ("", true),
+            ("{ domains = ['x.example'], allow = false }", true),
+            ("{ hosts = ['a.example'], allow = false }", false),
+            ("{ direction = 'outgoing', allow = false }", false),
+            (
+                "{ accounts = ['boss@a.example'], allow = true }, { allow = false }",
+                false,
+            ),
+        ] {
+            let config = config(&format!("federation.rules = [{rules}]"));
+            let host = Host::named("a.example");
+            assert_eq!(admits_any_server(&config, &host), is_admitted, "{rules}");
+        }
     }
 
     #[test]

@@ -1,15 +1,19 @@
 //! The open rooms of a server that did not federate must not reach remote users unnoticed.
 
+use std::path::PathBuf;
+
 use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, Server};
 
-use super::import;
+use super::{import, import_path};
 
 const FEDERATES: &str = "federation.enabled = true";
 const NAMED: &str = "these rooms of conference.localhost: ball";
 const NO_FEDERATION: &str = "('xmpp.server.socket.active', 'false')";
 const ALLOWLIST: &str = "('xmpp.server.permission', 'whitelist')";
 const BLOCKLIST: &str = "('xmpp.server.permission', 'blacklist')";
+const LATER_MESSAGE: &str = "INSERT INTO ofMucConversationLog (roomID, messageID, sender, nickname, logTime, body, stanza) \
+    VALUES (7, 2, 'juliet@localhost/balcony', 'Jules', '001710000000000', 'Later', NULL);\n";
 
 /// A dump of Openfire with this property. Its room has these values for `membersOnly`, `canInvite` and `roomPassword`, and its
 /// occupants could query all messages.
@@ -37,35 +41,76 @@ fn a_dry_run_names_the_rooms_that_any_server_could_join() -> Result<()> {
         let report = import(&server, &dump(property, room), &["--dry-run"])?;
         ensure!(report.code == Some(0), "{report:?}");
         ensure!(report.has("warning", NAMED) == is_named, "{report:?}");
-        let needs_flag = is_named && property == NO_FEDERATION;
         ensure!(
-            report.has("warning", "--open-rooms") == needs_flag,
+            report.has("warning", "--open-rooms") == is_named,
             "{report:?}"
         );
     }
     Ok(())
 }
 
+fn export(server: &Server, name: &str) -> Result<PathBuf> {
+    let path = server.directory.join(name);
+    let output = server.command_line()?.arg("export").arg(&path).output()?;
+    ensure!(output.status.success(), "{output:?}");
+    Ok(path)
+}
+
+/// The time of the last message that non-members do not read.
+fn private_until(server: &Server, export_name: &str) -> Result<Option<String>> {
+    let file = export(server, export_name)?.join("conference.localhost/ball.xml");
+    let room = std::fs::read_to_string(file)?;
+    let value = room.split_once("private-until=");
+    let value = value.and_then(|(_, rest)| rest.split(['"', '\'']).nth(1));
+    Ok(value.map(str::to_owned))
+}
+
 #[test]
-fn the_rooms_of_a_closed_server_are_opened_only_on_request_and_without_their_past() -> Result<()> {
-    for (property, was_closed) in [(NO_FEDERATION, true), (ALLOWLIST, true), (BLOCKLIST, false)] {
+fn rooms_are_opened_only_on_request_and_later_passes_keep_the_answer() -> Result<()> {
+    for (property, choice, is_withheld) in [
+        (NO_FEDERATION, "without-history", true),
+        (ALLOWLIST, "with-history", true),
+        (BLOCKLIST, "without-history", true),
+        (BLOCKLIST, "with-history", false),
+    ] {
         let server = Server::plan(Kind::Eider, FEDERATES)?;
         let dump = dump(property, "0, 0, NULL");
-        if was_closed {
-            let report = import(&server, &dump, &[])?;
-            ensure!(
-                report.code == Some(1) && report.has("failure", NAMED),
-                "{report:?}"
-            );
-        }
+        let report = import(&server, &dump, &[])?;
+        ensure!(
+            report.code == Some(1) && report.has("failure", NAMED),
+            "{report:?}"
+        );
 
-        let report = import(&server, &dump, &["--open-rooms"])?;
+        let report = import(&server, &dump, &["--open-rooms", choice])?;
         ensure!(report.counts("account")[0] > 0, "{report:?}");
-        let export = server.directory.join("export");
-        let output = server.command_line()?.arg("export").arg(&export).output()?;
-        ensure!(output.status.success(), "{output:?}");
-        let room = std::fs::read_to_string(export.join("conference.localhost/ball.xml"))?;
-        ensure!(room.contains("private-until") == was_closed, "{room}");
+        let first = private_until(&server, "first")?;
+        ensure!(first.is_some() == is_withheld, "{property} {choice}");
+
+        let report = import(&server, &format!("{dump}{LATER_MESSAGE}"), &[])?;
+        ensure!(report.counts("account")[1] > 0, "{report:?}");
+        let second = private_until(&server, "second")?;
+        ensure!(
+            (second != first) == is_withheld,
+            "{property} {choice}: {second:?}"
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn an_export_shows_whether_its_host_admitted_any_server() -> Result<()> {
+    for (config, was_open) in [(FEDERATES, true), ("", false)] {
+        let old = Server::plan(Kind::Eider, config)?;
+        let dump = dump(BLOCKLIST, "0, 0, NULL");
+        import(&old, &dump, &["--open-rooms", "with-history"])?;
+
+        let new = Server::plan(Kind::Eider, FEDERATES)?;
+        let report = import_path(&new, &export(&old, "export")?, &[])?;
+        ensure!((report.counts("account")[0] > 0) == was_open, "{report:?}");
+        ensure!(
+            report.has("failure", "did not federate") != was_open,
+            "{report:?}"
+        );
     }
     Ok(())
 }

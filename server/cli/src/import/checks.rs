@@ -6,14 +6,12 @@
 use eider_admin::operations::mechanisms::MechanismList;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::clock;
-use eider_config::{Config, Direction, Host, Mechanism};
+use eider_config::{Host, Mechanism};
 use eider_import::record::Hash;
 use eider_import::staging::{Limits, Staging};
-use eider_import::{Owner, Sink as _};
-use eider_s2s::rules;
 
-use super::Job;
 use super::report::warn;
+use super::{Job, open_rooms};
 use crate::output;
 
 const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
@@ -22,13 +20,10 @@ const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
     (Hash::Sha1, Mechanism::ScramSha1, "SCRAM-SHA-1"),
 ];
 
-/// Without `--json`, a message names at most this many rooms.
-const NAMED_ROOMS_MAX: usize = 20;
-
 /// Skips the domains that are not served, and prints warnings about the others.
 ///
 /// # Errors
-/// If a host that has users would have to stop offering a SASL mechanism, or remote users could join a closed server's rooms.
+/// If a host that has users would have to stop offering a SASL mechanism, or rooms would be opened to remote users unasked.
 pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
     for (domain, is_room) in staging.domains()? {
         let host = match host_of(job, &domain, is_room).await? {
@@ -40,7 +35,7 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
         };
         check_limits(job, staging, &domain, &host)?;
         if is_room {
-            check_open_rooms(job, staging, &domain, &host)?;
+            open_rooms::check(job, staging, &domain, &host).await?;
             continue;
         }
         let kinds = staging.missing_kinds(&domain)?;
@@ -117,70 +112,6 @@ fn check_limits(job: Job<'_>, staging: &Staging, domain: &str, host: &Host) -> R
         warn(job.global, &what);
     }
     Ok(())
-}
-
-/// Whether a server that the configuration does not name can reach the host.
-fn admits_any_server(config: &Config, host: &Host) -> bool {
-    // This configuration lacks the hosts in the database, so the rules that name them would not match.
-    let is_admitted = match config.host(&host.name) {
-        Some(_) => {
-            rules::terms(config, &host.name, "unnamed.invalid", Direction::Incoming).is_some()
-        }
-        None => config.federation.enabled,
-    };
-    is_admitted && host.allowlist.is_empty()
-}
-
-/// Names the rooms that anybody on any server could join and read, because the old server may not have federated.
-///
-/// If the data shows that it did not, this is an error, unless this is a dry run or the operator has passed `--open-rooms`. That
-/// opens the rooms, so their earlier messages are then only for members.
-fn check_open_rooms(
-    job: Job<'_>,
-    staging: &mut Staging,
-    service: &str,
-    host: &Host,
-) -> Result<(), Failure> {
-    let rooms = staging.open_rooms(service)?;
-    if rooms.is_empty() || !admits_any_server(job.config, host) {
-        return Ok(());
-    }
-
-    let names = if job.global.json || rooms.len() <= NAMED_ROOMS_MAX {
-        rooms.join(", ")
-    } else {
-        let first = rooms[..NAMED_ROOMS_MAX].join(", ");
-        format!("{first} and more (--json lists all)")
-    };
-    let what =
-        format!("users of any server will be able to join these rooms of {service}: {names}");
-    let remedy = "set federation.enabled = false, or give the host an allowlist";
-    if !staging.was_closed(&host.name) {
-        let advice =
-            format!("they can then read the history; if the old server did not federate, {remedy}");
-        warn(job.global, &format!("{what}; {advice}"));
-        return Ok(());
-    }
-
-    if job.import.open_rooms {
-        for name in &rooms {
-            staging.private_past(&Owner::room(name, service), i64::MAX)?;
-        }
-        let note = "only members will read the imported messages";
-        warn(job.global, &format!("{what}; {note}"));
-        return Ok(());
-    }
-
-    let what = format!("the old server did not federate with everybody, but {what}");
-    let advice = format!("{remedy}; to go on anyway, add --open-rooms");
-    if job.import.dry_run {
-        warn(
-            job.global,
-            &format!("{what}; the import will stop, so {advice}"),
-        );
-        return Ok(());
-    }
-    Err(Failure::new(FailureKind::Failed, what).hint(format!("nothing was imported; {advice}")))
 }
 
 /// Checks how the imported accounts affect the host's SCRAM mechanisms.

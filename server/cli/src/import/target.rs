@@ -89,6 +89,9 @@ impl Target {
             .get("archive_retention_days")
             .and_then(Value::as_u64);
         host.archive_retention_days = days.and_then(|days| u32::try_from(days).ok());
+        let allowlist = details.options.get("allowlist").and_then(Value::as_array);
+        let entries = allowlist.into_iter().flatten().filter_map(Value::as_str);
+        host.allowlist = entries.map(str::to_owned).collect();
         Ok(Some(host))
     }
 }

@@ -101,6 +101,7 @@ impl Staging {
             if let Record::Room(room) = &mut record {
                 let last = self.last_private_message(cursor.owner)?;
                 room.past.private_until = room.past.private_until.max(last);
+                room.past.is_withheld = self.withheld_rooms.contains(&cursor.owner);
             }
             cursor.after = (kind, at, seq);
             let Some(record) = self.without_shared_part(cursor.owner, record)? else {

@@ -1,13 +1,20 @@
 //! Finds the rooms that anybody may join. The old server may have kept strangers out of them only by not federating.
 
 use super::Staging;
-use crate::record::{Fields, Record};
-use crate::sink::Error;
+use crate::record::{Fields, Owner, Record};
+use crate::sink::{Error, Sink as _};
 
 impl Staging {
-    /// Whether a reader has called [`Sink::closed_host`](crate::Sink::closed_host) for this host.
-    pub fn was_closed(&self, host: &str) -> bool {
-        self.closed_hosts.iter().any(|closed| closed == host)
+    /// Whether a host admitted users of any server, or `None` if the data does not show it.
+    pub fn was_open(&self, host: &str) -> Option<bool> {
+        self.federation.get(host).copied()
+    }
+
+    /// Keeps what this pass and later ones import into a room for its members.
+    pub fn withhold_history(&mut self, room: &Owner) -> Result<(), Error> {
+        let (id, _) = self.owner_id(room)?;
+        self.withheld_rooms.insert(id);
+        self.private_past(room, i64::MAX)
     }
 
     /// The sorted names of a service's rooms that need neither a membership nor a password.

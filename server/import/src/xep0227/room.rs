@@ -31,6 +31,7 @@ impl Reader<'_> {
                 unlogged_until: boundary(tag, "unlogged-until"),
                 has_private_subject: tag.attr("private-subject") == Some("true"),
                 has_private_data: tag.attr("private-data") == Some("true"),
+                is_withheld: false,
             },
             ..Room::default()
         };

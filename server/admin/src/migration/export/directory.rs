@@ -8,6 +8,7 @@ use eider_base::clock;
 use eider_config::Host;
 use eider_import::xep0227::INCOMPLETE;
 use eider_muc::RoomConfig;
+use eider_s2s::rules;
 use eider_storage::{AccountId, AccountSummary, ContactPolicy, RoomFound, RoomsListed};
 use eider_uploads::store::Files;
 use eider_xmpp::element::Element;
@@ -97,6 +98,12 @@ impl Export {
             }
         }
         self.kept_uploads(out, &host.name, copier).await?;
+        let is_open = rules::admits_any_server(&self.config, host);
+        // Without a listener, the answer is unknown: another member of the cluster may have one.
+        if !is_open || !self.config.listeners.s2s.is_empty() {
+            let federation = Element::new("federation", ns::EIDER_EXPORT);
+            out.element(&federation.with_attr("open", is_open.to_string()), ns::PIE);
+        }
         self.rooms(out, &host.rooms_domain(), &copier.root).await?;
         self.groups(out, &host.name).await?;
         let policy = self.storage.host_policy(&host.name).await?;

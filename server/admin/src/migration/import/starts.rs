@@ -44,8 +44,9 @@ async fn held(
     Ok(current.max(Some(HELD + until.clamp(0, HELD))))
 }
 
-/// The key of a mark that exists while a room has more readers on Eider than on the old server. Its two bytes say whether the room
-/// was opened, and whether its public log was turned on. It is stored under `NO_OWNER`, because an owner's marks are its values.
+/// The key of a mark that exists while a room has more readers on Eider than on the old server. Its three bytes say whether the
+/// room was opened, whether its public log was turned on, and whether a pass has withheld its history. It is stored under
+/// `NO_OWNER`, because an owner's marks are its values.
 fn opening_key(room: AccountId) -> String {
     format!("opened {}", room.0)
 }
@@ -62,9 +63,13 @@ async fn note_opening(
         return Ok(());
     };
     let change = importing::past_since(&configuration, &room.settings);
+    let earlier = storage.import_marks(NO_OWNER, &[opening_key(id)]).await?;
+    let was_withheld = earlier.iter().any(|mark| mark.digest.get(2) == Some(&1));
+    let is_withheld = given.past.is_withheld || was_withheld;
     let flags = [
-        change.private_up_to.is_some(),
+        change.private_up_to.is_some() || is_withheld,
         change.unlogged_up_to.is_some(),
+        is_withheld,
     ];
     // An empty digest deletes the mark.
     let digest = if flags.contains(&true) {
@@ -78,7 +83,7 @@ async fn note_opening(
     };
     storage.import_mark(NO_OWNER, 0, &[mark]).await?;
 
-    if change.has_private_subject
+    if (change.has_private_subject || is_withheld)
         && let Some(subject) = &given.subject
         && let Some(stored) = room.get(storage, &Key::Subject).await?
         && decode::<(String, String)>(&stored)?.1 == subject.text
@@ -179,7 +184,7 @@ pub(super) async fn hold(owner: &mut Owner<'_>, records: &[Record]) -> Result<()
                 past.unlogged_up_to =
                     held(&mut boundaries, past.unlogged_up_to, given.unlogged_until).await?;
                 past.has_private_subject |= given.has_private_subject;
-                past.has_private_data |= given.has_private_data;
+                past.has_private_data |= given.has_private_data || given.is_withheld;
                 room.set_past(past);
             }
             Record::Affiliation(given) if given.hidden_until.is_some() => {
