@@ -1,6 +1,7 @@
 //! `eider export` and the download on the account page. `tests/move/out.py` moves a whole service out, and back in.
 
 mod anonymity;
+mod policies;
 mod subscriptions;
 
 use std::os::unix::fs::PermissionsExt as _;
@@ -410,9 +411,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     let id = clients[0]["id"].as_str().context("no id")?;
     eider(&old, &format!("client revoke anna@localhost {id}")).await?;
     eider(&old, "user remove bert@localhost").await?;
-    eider(&old, "user policy localhost --talks-to server").await?;
-    eider(&old, "group add Class@localhost").await?;
-    eider(&old, "user policy localhost --group Class --talks-to host").await?;
+    policies::set(&old).await?;
     eider(&old, &format!("room create {room} --owner anna@localhost")).await?;
     eider(&old, &format!("room destroy {room}")).await?;
     let export = old.directory.join("export").display().to_string();
@@ -434,12 +433,7 @@ async fn a_move_keeps_logouts_held_names_and_default_policies() -> Result<()> {
     desk.send(join.as_bytes()).await?;
     let answer = desk.until(|node| node.name == "presence").await?;
     assert!(answer.to_string().contains("<gone"), "{answer}");
-    for (command, policy) in [
-        (["user", "policy", "localhost"], "server"),
-        (["group", "show", "Class@localhost"], "host"),
-    ] {
-        assert_eq!(new.json_rows(&command)?[0]["talks_to"], policy);
-    }
+    policies::check(&new, &export).await?;
     let self_named = "SELECT group_concat(localpart || ' ' || source_password_at) FROM account
                       JOIN meta ON key = 'name/localhost/chosen/' || id";
     let found: String = database(&new)?.query_row(self_named, [], |row| row.get(0))?;

@@ -3,6 +3,7 @@
 mod absent;
 mod checks;
 mod estimate;
+mod inherited_policies;
 mod open_rooms;
 mod removals;
 mod report;
@@ -212,6 +213,7 @@ impl Job<'_> {
         let sent = async {
             let mut removals = send::all(self, staging).await?;
             absent::end(self, staging, &mut removals).await?;
+            inherited_policies::release(self, staging).await?;
             Ok::<_, Failure>(removals)
         };
         sent.await.map_err(|mut failure| {

@@ -149,6 +149,10 @@ pub struct Viewers {
 /// The start of the name of a host's [`Record::Setting`] with a default contact policy, as commands write it. The rest is the
 /// name of a shared group, or empty for the host's own default.
 pub const DEFAULT_POLICY: &str = "default-policy ";
+/// Like [`DEFAULT_POLICY`], for a group that comes from a directory and therefore has no [`Record::Group`].
+pub const DIRECTORY_POLICY: &str = "directory-policy ";
+/// The [`Record::Setting`] with the contact policy that an account has from a group or its host.
+pub const INHERITED_POLICY: &str = "inherited-contact-policy";
 /// The [`Record::Setting`] with what shared groups have given an account in their rooms.
 pub const GROUP_ROOMS: &str = "group-rooms";
 

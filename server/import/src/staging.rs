@@ -27,7 +27,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 pub use self::batches::{Cursor, Origin};
 pub use self::checks::{LimitExcess, Limits, Staged};
 pub use self::report::{Counts, Note, RecordOutcome};
-use crate::record::{Account, DEFAULT_POLICY, Kind, Owner, Record};
+use crate::record::{Account, DEFAULT_POLICY, DIRECTORY_POLICY, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink};
 
 /// The size limit of a record, so that a batch with it still fits into one request to the server.
@@ -338,7 +338,9 @@ fn is_of_host(record: &Record) -> bool {
     match record {
         Record::Group { .. } | Record::HeldName(_) => true,
         Record::Upload(upload) => upload.former_owner.is_some(),
-        Record::Setting { name, .. } => name.starts_with(DEFAULT_POLICY),
+        Record::Setting { name, .. } => {
+            name.starts_with(DEFAULT_POLICY) || name.starts_with(DIRECTORY_POLICY)
+        }
         _ => false,
     }
 }

@@ -21,7 +21,7 @@ use percent_encoding::percent_decode_str;
 
 use self::document::Document;
 use crate::files;
-use crate::record::{DEFAULT_POLICY, Fields, Kind, Owner, Record};
+use crate::record::{DEFAULT_POLICY, DIRECTORY_POLICY, Fields, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink, Source};
 
 /// The name of a file that is in the directory of Eider's export until that is complete.
@@ -351,8 +351,13 @@ impl<'a> Reader<'a> {
 
 fn default_policy(element: Element) -> Result<Record, String> {
     let group = element.attr("group").unwrap_or_default();
+    let prefix = if element.attr("directory") == Some("true") {
+        DIRECTORY_POLICY
+    } else {
+        DEFAULT_POLICY
+    };
     Ok(Record::Setting {
-        name: format!("{DEFAULT_POLICY}{group}"),
+        name: format!("{prefix}{group}"),
         value: element.text(),
     })
 }

@@ -217,6 +217,18 @@ macro_rules! group_policy {
 }
 pub(crate) use group_policy;
 
+/// The contact policy that the account `a` inherits if it has none of its own: that of its groups, or else that of its host.
+macro_rules! default_policy {
+    () => {
+        concat!(
+            "coalesce(",
+            $crate::account_status::group_policy!(),
+            ", (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))"
+        )
+    };
+}
+pub(crate) use default_policy;
+
 /// The columns of an [`AccountStatus`], for a table with the alias `a`.
 ///
 /// An account without a contact policy gets the strictest of its groups, or else that of its host. The prefix `*` marks such a
@@ -226,9 +238,9 @@ macro_rules! status_columns {
     () => {
         concat!(
             "a.source, a.subject, a.disabled, a.new_since,
-             coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, '*' || coalesce(",
-            $crate::account_status::group_policy!(),
-            ", (SELECT hp.contact_policy FROM host_policy hp WHERE hp.host = a.host))), a.last_login, a.limited_at, ",
+             coalesce(a.contact_policy, CASE a.policy_exempt WHEN 1 THEN 'everyone' END, '*' || ",
+            $crate::account_status::default_policy!(),
+            "), a.last_login, a.limited_at, ",
             $crate::account_status::own_password!(),
             ", a.source_password_at, a.logins_ended_at, a.absent_since"
         )

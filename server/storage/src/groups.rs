@@ -5,6 +5,7 @@ mod writes;
 
 use async_trait::async_trait;
 
+use crate::account_status::default_policy;
 use crate::codec::decode_strings;
 use crate::sql::{Dialect, Row, Sql, Transaction, Workload, statement};
 use crate::{AccountId, ContactPolicy, Error, RoomSettings};
@@ -347,6 +348,18 @@ pub trait Groups: Sql {
         let sql = "UPDATE group_account SET changed = changed + 1, rooms = $3 WHERE account = $1 AND rooms = $2";
         let update = statement!(sql, account, old, new);
         self.execute(update).await.map(drop)
+    }
+
+    /// The contact policy that an account's groups or its host give it, even if it has one of its own.
+    async fn default_policy(&self, account: AccountId) -> Result<ContactPolicy, Error> {
+        let sql = concat!(
+            "SELECT ",
+            default_policy!(),
+            " FROM account a WHERE a.id = $1"
+        );
+        let rows = self.select(statement!(sql, account)).await?;
+        let text: Option<Option<String>> = rows.first(|row| row.get(0))?;
+        ContactPolicy::decode(text.flatten().as_deref())
     }
 
     /// The names of a host's groups whose rooms have banned this bare JID.

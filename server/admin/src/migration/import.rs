@@ -20,6 +20,7 @@ mod merge;
 mod messages;
 mod owner;
 mod pep;
+pub mod policies;
 mod removals;
 mod retractions;
 mod room;
@@ -196,6 +197,7 @@ async fn store(
     removals::protect_blocks(owner, batch.pass, &values).await?;
     let found = whois::note(owner, &batch.records).await?;
     whois::end_pseudonyms(owner, found, batch.pass, &mut values, outcome).await?;
+    policies::hold_inherited(owner, batch, &mut values).await?;
     merge::values(owner, batch.pass, values, outcome).await?;
     // If the import has created the owner, record that its creation is complete now that it has its first values.
     owner.finish().await?;

@@ -27,6 +27,8 @@ pub(super) const OPERATIONS: &[Entry] = &[
     Entry::of::<ImportHeldNames>(),
     Entry::of::<ImportGroupMarked>(),
     Entry::of::<ImportGroupMark>(),
+    Entry::of::<ImportDirectoryGroup>(),
+    Entry::of::<ImportInheritedPolicy>(),
 ];
 
 inputs! {
@@ -128,6 +130,22 @@ inputs! {
         pub clear: Vec<String>,
         /// The group's room on the old server, if it was imported. The members in `set` lose it when they leave the group.
         pub room: Option<String>,
+    }
+
+    /// Creates a directory's group with its default contact policy, unless it exists. Returns whether it was created.
+    pub struct ImportDirectoryGroup {
+        /// The group's host.
+        pub host: String,
+        /// The group's name.
+        pub name: String,
+        /// `everyone`, `host`, `server`, or domains separated by commas.
+        pub talks_to: String,
+    }
+
+    /// Makes an account inherit its imported contact policy, if the defaults give the same. Returns whether it stays its own.
+    pub struct ImportInheritedPolicy {
+        /// The account's bare JID.
+        pub owner: String,
     }
 }
 
@@ -265,6 +283,36 @@ impl Operation for ImportGroupMark {
         let running = context.commands.live.as_ref().map(|live| &*live.groups);
         other_rooms::record_imported_room(context.storage(), running, &self).await?;
         Ok(import::group_marks::put(context.storage(), self).await?)
+    }
+}
+
+impl Operation for ImportDirectoryGroup {
+    type Output = bool;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-directory-group")
+        .unaudited()
+        .on(Placement::Keeper)
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(host);
+    audit!(host, name);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        import::policies::directory_group(context, self).await
+    }
+}
+
+impl Operation for ImportInheritedPolicy {
+    type Output = bool;
+    const DECLARATION: Declaration = Declaration::changes("server", "import-inherited-policy")
+        .unaudited()
+        .on(Placement::Home)
+        .needs(Needs::Database)
+        .control_socket_only();
+    concerns!(owner);
+    audit!(owner);
+
+    async fn run(self, context: &Context) -> Result<Self::Output, Failure> {
+        Ok(import::policies::release(context, &self.owner).await?)
     }
 }
 

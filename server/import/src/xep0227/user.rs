@@ -265,8 +265,12 @@ fn archive_preferences(element: Element) -> Result<Record, String> {
 }
 
 pub fn setting(element: Element) -> Result<Record, String> {
+    let mut name = required(&element, "name")?;
+    if element.attr("inherited") == Some("true") {
+        name.insert_str(0, "inherited-");
+    }
     Ok(Record::Setting {
-        name: required(&element, "name")?,
+        name,
         value: element.text(),
     })
 }

@@ -176,7 +176,7 @@ impl Export {
         }
     }
 
-    /// Writes the host's shared groups, except those that are copied from an LDAP directory.
+    /// Writes the host's shared groups. Of those from a directory, only the default contact policies are written.
     async fn groups(&mut self, out: &mut Output, host: &str) -> Result<(), Error> {
         let mut last = None::<String>;
         loop {
@@ -188,10 +188,15 @@ impl Export {
                 return Ok(());
             };
             last = Some(group.name.clone());
-            for group in page.into_iter().filter(|group| !group.from_directory) {
+            for group in page {
                 if let Some(policy) = &group.talks_to {
-                    let element = default_policy(policy).with_attr("group", group.name.clone());
+                    let element = default_policy(policy)
+                        .with_attr("group", group.name.clone())
+                        .with_attr_opt("directory", group.from_directory.then_some("true"));
                     out.element(&element, ns::PIE);
+                }
+                if group.from_directory {
+                    continue;
                 }
                 let member =
                     |name: String| Element::new("member", ns::EIDER_EXPORT).with_attr("name", name);

@@ -93,11 +93,20 @@ impl Export {
     ) -> Result<(), Error> {
         for name in names {
             if let Some(value) = get(&*self.storage, owner, id, name).await? {
-                let setting = Element::new("setting", ns::EIDER_EXPORT).with_attr("name", *name);
+                // 0.6.0 imports no defaults. It ignores the attribute, and so stores the policy as the account's own.
+                let is_inherited = *name == CONTACT_POLICY && self.inherits_policy(id).await?;
+                let setting = Element::new("setting", ns::EIDER_EXPORT)
+                    .with_attr("name", *name)
+                    .with_attr_opt("inherited", is_inherited.then_some("true"));
                 out.element(&setting.with_text(value), "");
             }
         }
         Ok(())
+    }
+
+    async fn inherits_policy(&self, id: AccountId) -> Result<bool, Error> {
+        let record = self.storage.account_by_id(id).await?;
+        Ok(record.is_some_and(|record| record.status.inherits_policy))
     }
 }
 

@@ -3,7 +3,9 @@
 use eider_base::clock;
 use eider_config::{Config, Limits};
 use eider_core::peers::FeatureLevel;
-use eider_import::record::{Account, Affiliation, Contact, Hash, Keys, Record, Room};
+use eider_import::record::{
+    Account, Affiliation, Contact, Hash, INHERITED_POLICY, Keys, Record, Room,
+};
 use eider_storage::{ArchiveDefault, ArchivePreferences, Credentials, ScramKeys, Timestamp};
 use eider_xmpp::element::Element;
 use eider_xmpp::jid::Jid;
@@ -323,6 +325,11 @@ fn affiliation(given: &Affiliation, config: &Config) -> Result<(Key, Option<Stri
 }
 
 fn setting(name: &str, value: &str, is_room: bool) -> Result<(Key, Option<String>), String> {
+    let name = if name == INHERITED_POLICY {
+        settings::CONTACT_POLICY
+    } else {
+        name
+    };
     let known = if is_room {
         settings::OF_ROOM
     } else {

@@ -6,10 +6,11 @@ use std::collections::{BTreeSet, HashMap};
 use eider_admin::operations::contact_policies::{ContactPolicySet, ContactPolicyShow};
 use eider_admin::operations::groups::{GroupAdd, GroupInfo, GroupSet, GroupShow};
 use eider_admin::operations::import::{
-    ImportGroupMark, ImportGroupMarked, ImportOutcome, ImportSkip, member_entry,
+    ImportDirectoryGroup, ImportGroupMark, ImportGroupMarked, ImportOutcome, ImportSkip,
+    member_entry,
 };
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_import::record::{DEFAULT_POLICY, Viewers};
+use eider_import::record::{DEFAULT_POLICY, DIRECTORY_POLICY, Viewers};
 use eider_import::staging::{Cursor, Staged};
 use eider_import::{Kind, Owner, Record};
 
@@ -24,6 +25,10 @@ fn viewer_entries(groups: &[String], everybody: bool) -> BTreeSet<String> {
     groups
         .chain(everybody.then(|| EVERYBODY.to_owned()))
         .collect()
+}
+
+fn policy_entry(talks_to: &str) -> String {
+    format!("policy {talks_to}")
 }
 
 impl Sender<'_> {
@@ -202,8 +207,14 @@ impl Sender<'_> {
                 let Record::Setting { name, value } = record else {
                     continue;
                 };
-                let group = name.strip_prefix(DEFAULT_POLICY).unwrap_or_default();
-                let outcome = match self.send_policy(&host.owner.host, group, value).await {
+                let domain = host.owner.host.as_str();
+                let sent = if let Some(group) = name.strip_prefix(DIRECTORY_POLICY) {
+                    self.send_directory_policy(domain, group, value).await
+                } else {
+                    let group = name.strip_prefix(DEFAULT_POLICY).unwrap_or_default();
+                    self.send_policy(domain, group, value).await
+                };
+                let outcome = match sent {
                     Err(failure) if is_refusal(&failure) => refused(failure.what),
                     result => result?,
                 };
@@ -211,6 +222,27 @@ impl Sender<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Sets the default policy of a directory's group. A missing group is created, unless it was removed or renamed on Eider.
+    async fn send_directory_policy(
+        &self,
+        host: &str,
+        name: &str,
+        talks_to: String,
+    ) -> Result<ImportOutcome, Failure> {
+        let entries = vec![policy_entry(&talks_to)];
+        let was_imported = !self.marked(host, name, entries).await?.is_empty();
+        let create = ImportDirectoryGroup {
+            host: host.to_owned(),
+            name: name.to_owned(),
+            talks_to: talks_to.clone(),
+        };
+        let is_created = (!was_imported || self.job.import.recreate) && self.ask(&create).await?;
+
+        let mut outcome = self.send_policy(host, name, talks_to).await?;
+        outcome.stored.extend(is_created.then_some(0));
+        Ok(outcome)
     }
 
     /// Sets the default policy of the group `name`, or of the host if that is empty, unless it was set on Eider.
@@ -231,8 +263,8 @@ impl Sender<'_> {
             };
             self.ask(&show).await?.talks_to
         };
-        let entry = |text: &String| format!("policy {text}");
-        let (wanted, current) = (entry(&talks_to), current.as_ref().map(entry));
+        let wanted = policy_entry(&talks_to);
+        let current = current.as_deref().map(policy_entry);
         let entries = current.iter().cloned().chain([wanted.clone()]).collect();
         let marked = self.marked(host, name, entries).await?;
 

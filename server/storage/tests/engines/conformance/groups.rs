@@ -237,6 +237,7 @@ pub async fn the_strictest_default_policy_applies(bench: &mut Bench) {
     let own = StatusUpdate::ContactPolicy(ContactPolicy::Exempt);
     s.account_update(alice, &own, &[]).await.unwrap();
     assert_eq!(policy(s, alice).await, (ContactPolicy::Exempt, false));
+    assert_eq!(s.default_policy(alice).await.unwrap(), ContactPolicy::Host);
     let unset = StatusUpdate::ContactPolicy(ContactPolicy::Everyone);
     s.account_update(alice, &unset, &[]).await.unwrap();
     assert_eq!(policy(s, alice).await, (ContactPolicy::Host, true));

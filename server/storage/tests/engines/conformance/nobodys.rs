@@ -53,6 +53,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("group_progress_set_rooms", "administrators only"),
     ("group_list", "administrators only"),
     ("group_edit", "administrators only"),
+    ("default_policy", "administrators only"),
     ("host_policy", "administrators only"),
     ("host_policy_put", "administrators only"),
     ("profile_assigned", "internal, to protect assigned names"),
