@@ -13,6 +13,7 @@ pub mod leftovers;
 pub mod privacy;
 pub mod profile;
 pub mod reach;
+mod restricted_nodes;
 pub mod sourced;
 pub mod stored_admins;
 pub mod succession;

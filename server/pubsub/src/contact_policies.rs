@@ -15,7 +15,7 @@ use crate::{Call, Engine, Problem};
 
 /// The users of the service's own host are exempt, so that an owner from another host cannot keep them out. So are its
 /// administrators.
-fn is_exempt(service: &str, admins: &[BareJid], entity: &Jid) -> bool {
+pub fn is_exempt_from_policies(service: &str, admins: &[BareJid], entity: &Jid) -> bool {
     let host = service.split_once('.').map(|(_, host)| host);
     host == Some(entity.domain()) || admins.iter().any(|one| one.as_str() == entity.bare_str())
 }
@@ -24,7 +24,7 @@ impl Call<'_> {
     /// Whether the owners' policies can exclude the entity from a node of this service.
     pub(crate) fn is_outsider(&self, entity: &Jid) -> bool {
         self.authority.is_standalone()
-            && !is_exempt(self.service.as_str(), &self.authority.admins, entity)
+            && !is_exempt_from_policies(self.service.as_str(), &self.authority.admins, entity)
     }
 }
 
@@ -95,7 +95,7 @@ impl Engine {
             let Ok(jid) = Jid::parse(recipient.jid()) else {
                 continue;
             };
-            if is_exempt(service, admins, &jid) {
+            if is_exempt_from_policies(service, admins, &jid) {
                 continue;
             }
             let known = verdicts.get(jid.domain()).copied();

@@ -35,6 +35,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use config::{AccessModel, Amount, Limits, NodeConfig, SendLast, pep_items_max};
+pub use contact_policies::is_exempt_from_policies;
 pub use disco::{ACCOUNT_FEATURES, ACCOUNT_IDENTITY, SERVICE_FEATURES};
 use eider_storage::{Storage, Timestamp};
 use eider_xmpp::element::Element;

@@ -1,7 +1,6 @@
 //! Deletes the rooms and pubsub nodes that nobody could use any more once an account is removed.
 
 use eider_config::Config;
-use eider_pubsub::{AccessModel, NodeConfig};
 use eider_storage::{
     Cause, Error, HookEvent, PubsubNode, PubsubRelation, RoomRecord, Storage, Timestamp,
 };
@@ -10,7 +9,7 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::changes::{Account, AccountChanges};
-use super::succession;
+use super::{restricted_nodes, succession};
 use crate::automatic;
 use crate::hooks::room_members;
 
@@ -47,13 +46,12 @@ pub(super) async fn delete(
         if let Ok(service) = BareJid::parse(&host.pubsub_domain()) {
             let mut unused = Vec::new();
             for node in sole_nodes(storage, service.as_str(), account).await? {
-                let is_read =
-                    has_posts_for_others(storage, service.as_str(), &node, account).await?;
-                if !is_read || would_become_public(changes, &node, account).await? {
+                if !has_posts_for_others(storage, service.as_str(), &node, account).await? {
                     unused.push(node);
                 }
             }
             nodes = delete_nodes(storage, &service, &unused).await?;
+            restricted_nodes::close(&changes.cache, storage, host, account).await?;
         }
         record(storage, &host.name, destroyed, nodes).await;
     }
@@ -255,24 +253,6 @@ async fn has_posts_for_others(
     Ok(affiliations
         .iter()
         .any(|one| one.state == "member" && one.jid != account))
-}
-
-/// Whether only the account's contact policy keeps outsiders from reading a node. A node without an owner has no such protection.
-async fn would_become_public(
-    changes: &AccountChanges,
-    node: &PubsubNode,
-    account: &str,
-) -> Result<bool, Error> {
-    let config = serde_json::from_slice::<NodeConfig>(&node.config);
-    if config.is_ok_and(|config| config.access_model != AccessModel::Open) {
-        return Ok(false);
-    }
-
-    let Ok(owner) = BareJid::parse(account) else {
-        return Ok(false);
-    };
-    let cached = changes.cache.load_local(&owner).await?;
-    Ok(cached.is_some_and(|cached| cached.has_policy()))
 }
 
 /// Deletes these nodes, and returns their number.
