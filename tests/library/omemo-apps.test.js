@@ -101,7 +101,9 @@ for (const [name, hers, his, readers] of [
     const mentions = [{ address: carla.address, start: 0, end: 6 }];
     const reply = await anna.say(hers, secret("reply"), { replyTo: question, mentions });
     await anna.with(hers).edit(reply, secret("edit"));
-    await app.reads(anna, `> ${secret("question")}\n${secret("edit")}`);
+    // The group hides its history.
+    const quotation = hers === group ? "" : `> ${secret("question")}\n`;
+    await app.reads(anna, quotation + secret("edit"));
 
     app.write({ to: his, readers, text: secret("photo of his"), is_photo: true });
     await Promise.all([

@@ -237,6 +237,10 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.equal((await carl.say(plain, "plain hello")).encryption, undefined);
     assert.equal(carl.timeline(plain).get().hiddenHistory, undefined);
 
+    // A reply does not repeat a hidden message to him.
+    await anna.say(group, "as I said", { replyTo: await anna.sees(group, "before") });
+    assert.equal((await carl.sees(group, "as I said")).replyTo.text, "");
+
     // A client without keys can ask its user.
     const keyless = await deviceOf(t, dora);
     await keyless.online();

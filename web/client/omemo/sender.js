@@ -48,7 +48,7 @@ export class Sender {
 
     /** @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
     async encrypt(connection, entry, isGroup) {
-        const { vault, session, tools, picomemo } = this.#base;
+        const { vault, session, groups, tools, picomemo } = this.#base;
         // A retraction has only an id, which the server must read to delete the message.
         if (entry.retracts) return undefined;
         if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
@@ -61,7 +61,10 @@ export class Sender {
         if (entry.reactions || entry.elements?.length)
             throw this.#refusal('OMEMO cannot encrypt reactions or elements.');
 
-        const plain = compose(entry, isGroup);
+        // The server cannot remove an encrypted quotation, and does not say when the newest member was added.
+        const hidesHistory = groups.find(entry.to)?.info?.hidesHistory;
+        const reply = entry.reply && hidesHistory ? { ...entry.reply, text: '' } : entry.reply;
+        const plain = compose({ ...entry, reply }, isGroup);
         const { key, iv, payload } = await encryptText(plain.getChildText('body') ?? '');
         const published = await this.#lookUp(connection, entry.to);
         const envelope = await vault.locked(async (own) => {
