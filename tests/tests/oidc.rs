@@ -4,6 +4,7 @@ mod bearer;
 mod company;
 mod ended_sessions;
 mod logout;
+mod names;
 mod sign_in;
 
 use std::time::{Duration, Instant};

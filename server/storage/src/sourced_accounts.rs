@@ -1,4 +1,4 @@
-//! What an account source has shown of an account over time: changes of its password, and its absence.
+//! What an account source has shown of an account over time: its subject, changes of its password, and its absence.
 
 use async_trait::async_trait;
 
@@ -7,6 +7,18 @@ use crate::{AccountId, Error, HookEvent, Timestamp};
 
 #[async_trait]
 pub trait SourceHistory: Sql {
+    /// The names of a host's OpenID Connect accounts with this subject, each with whether an administrator has disabled it.
+    async fn account_with_subject(
+        &self,
+        host: &str,
+        subject: &str,
+    ) -> Result<Vec<(String, bool)>, Error> {
+        // The literal `source` lets the query use the partial index.
+        let sql = "SELECT localpart, disabled = 1 FROM account WHERE host = $1 AND subject = $2 AND source = 5";
+        let rows = self.select(statement!(sql, host, subject)).await?;
+        rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
+    }
+
     /// Stores the time of the last password change in the account's source, unless one is stored.
     async fn account_first_password_time(
         &self,

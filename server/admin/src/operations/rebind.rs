@@ -1,10 +1,11 @@
 //! The operation behind `eider user rebind`. It binds an account from an external source, such as LDAP, to the subject of whoever
 //! has its user name now.
 
+use eider_config::sources::SourceKind;
 use eider_core::account::changes;
 use eider_core::account::changes::{Account, Change};
 use eider_core::account::sourced::binding::{has_lapsed, subject};
-use eider_core::account::sourced::self_named;
+use eider_core::account::sourced::{self_named, unclaimed};
 use eider_sources::{Found, HostSource, Steps};
 use eider_storage::{AccountSummary, DisabledBy, StatusUpdate};
 use eider_xmpp::jid::prepare_domain;
@@ -79,10 +80,11 @@ impl Rebinding<'_> {
                 return Ok(());
             }
         };
-        let is_waiting =
-            self_named::awaits_rebind(context.storage(), &account, stored.id, &stored.status)
-                .await?;
-        if new == stored.status.subject && !is_waiting && !has_lapsed(&stored.status) {
+        let (storage, id, status) = (context.storage(), stored.id, &stored.status);
+        let is_waiting = self_named::awaits_rebind(storage, &account, id, status).await?;
+        let is_closed = has_lapsed(status)
+            || unclaimed::needs_offer(storage, source.kind, &account.host, id, status).await?;
+        if new == status.subject && !is_waiting && !is_closed {
             self.counts.unchanged += 1;
             return Ok(());
         }
@@ -90,23 +92,18 @@ impl Rebinding<'_> {
             self.counts.disabled += 1;
             return Ok(());
         }
+        if source.kind == SourceKind::Oidc {
+            unclaimed::offer(storage, &account.host, id).await?;
+        }
         let update = StatusUpdate::Rebind(new);
-        context
-            .storage()
-            .account_update(stored.id, &update, &[])
-            .await?;
-        context
-            .storage()
-            .account_set_absent(stored.id, None)
-            .await?;
+        storage.account_update(id, &update, &[]).await?;
+        storage.account_set_absent(id, None).await?;
         if is_waiting {
-            self_named::confirm(context.storage(), &account.host, stored.id).await?;
+            self_named::confirm(storage, &account.host, id).await?;
         }
         tracing::info!(account = jid, "account rebound by command");
         self.counts.rebound += 1;
-        if matches!(found, Found::Exists(_))
-            && stored.status.disabled_by == Some(DisabledBy::Source)
-        {
+        if matches!(found, Found::Exists(_)) && status.disabled_by == Some(DisabledBy::Source) {
             let enable = Change::Update(StatusUpdate::DisabledBySource(false));
             let (changes, config) = (context.accounts(), context.config.clone());
             changes.change(config, account, enable, None).await?;

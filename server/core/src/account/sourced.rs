@@ -19,6 +19,7 @@ mod recheck;
 pub mod revocation;
 pub mod self_named;
 mod suspension;
+pub mod unclaimed;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -266,6 +267,9 @@ impl SourcedAccounts {
     ) -> Result<LoginRecord, Error> {
         let missing = || Error::Missing(account.to_string());
         let source = self.sources.of(account.domain()).ok_or_else(missing)?;
+        if source.kind == SourceKind::Oidc {
+            self.check_rename(account, person, login.as_ref()).await?;
+        }
         if login.is_none() {
             self.create(&source, account, person).await?;
             login = self.read(account).await?;
@@ -319,6 +323,26 @@ impl SourcedAccounts {
             self.change(account, Change::Update(update)).await?;
         }
         self.read(account).await?.ok_or_else(missing)
+    }
+
+    /// Fails with `Exists` if the provider has renamed this person, and the new name is not open to her.
+    async fn check_rename(
+        &self,
+        account: &BareJid,
+        person: &Person,
+        login: Option<&LoginRecord>,
+    ) -> Result<(), Error> {
+        let Some(subject) = &person.id else {
+            return Ok(());
+        };
+        let (storage, config) = (&*self.changes.storage, self.config.borrow().clone());
+        let (name, status) = (Account::of(account), login.map(|login| &login.status));
+        let refusal = unclaimed::rename_refusal(storage, &config, &name, status, subject).await?;
+        if let Some(reason) = refusal {
+            tracing::warn!(%account, "login refused: {reason}");
+            return Err(Error::Exists(account.to_string()));
+        }
+        Ok(())
     }
 
     /// Precedes the enabling of an account by a new sign-in. Apps register for push again when they log in.

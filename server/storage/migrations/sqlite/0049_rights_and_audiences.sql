@@ -21,6 +21,8 @@ ALTER TABLE account ADD COLUMN logins_ended_at INTEGER;
 ALTER TABLE account ADD COLUMN retired_credentials BLOB;
 -- Since when a source without permanent ids has not known its name.
 ALTER TABLE account ADD COLUMN absent_since INTEGER;
+-- Finds the earlier accounts of somebody whom an OpenID Connect provider has renamed.
+CREATE INDEX account_provider_subject ON account (host, subject) WHERE source = 5;
 
 -- Tells a new password in an account source from the one that a client has saved. It has too few bits to find the password.
 ALTER TABLE client ADD COLUMN password_tag INTEGER;

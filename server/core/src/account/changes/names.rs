@@ -16,6 +16,7 @@ use eider_xmpp::sasl;
 
 use super::{Account, AccountChanges, Change};
 use crate::account::sourced::self_named::rebound_key;
+use crate::account::sourced::unclaimed::offered_key;
 
 /// A *mark* is a stored timestamp that records an event in the life of an account or a host, such as its removal. Its
 /// key contains only a salted hash of the name, so it can be kept after personal data is erased.
@@ -394,6 +395,7 @@ pub(super) async fn forget_records(storage: &dyn Storage, host: &str, id: Accoun
         eider_storage::chosen_name_key(host, id),
         eider_storage::restricted_name_key(host, id),
         rebound_key(host, id),
+        offered_key(host, id),
     ] {
         if let Err(error) = storage.meta_remove(&key).await {
             tracing::debug!(%error, "cannot delete a record about the name of a removed account");

@@ -4,7 +4,8 @@
 //! An account is *unbound* if it has no subject, or only one from another kind of source that its host used earlier. It is
 //! normally bound to the first person whom the source reports under its name.
 //!
-//! The exception is a local account whose user has chosen its name; see `self_named.rs`.
+//! One exception is a local account whose user has chosen its name; see `self_named.rs`. OpenID Connect has more; see
+//! `unclaimed.rs`.
 //!
 //! If the source has no permanent ids, only time tells two holders of a name apart. After seven days of absence, the account has
 //! *lapsed*, and an administrator must decide whose it is.
@@ -21,6 +22,7 @@ use serde_json::json;
 
 use super::SourcedAccounts;
 use super::self_named::awaits_rebind;
+use super::unclaimed::needs_offer;
 use crate::account::changes::{Account, Mark};
 use crate::automatic::{self, DAY_SECONDS};
 
@@ -117,6 +119,10 @@ impl SourcedAccounts {
         let name = Account::of(account);
         let is_waiting = awaits_rebind(&*self.changes.storage, &name, id, status).await;
         if is_waiting.map_err(Fault::new)? {
+            return Ok(false);
+        }
+        let is_closed = needs_offer(&*self.changes.storage, kind, &name.host, id, status).await;
+        if is_closed.map_err(Fault::new)? {
             return Ok(false);
         }
         let binding = Binding::of(status, kind, person)?;

@@ -11,6 +11,7 @@ use eider_xmpp::jid::{BareJid, Jid};
 use super::SourcedAccounts;
 use super::binding::own_subject;
 use super::recheck::Answer;
+use super::unclaimed;
 use crate::account::changes::{Change, Error};
 use crate::peers::messages;
 
@@ -66,6 +67,8 @@ impl SourcedAccounts {
         if let Some(login) = login.map_err(Fault::new)? {
             // Both answers disable the account.
             if login.status.source != AccountSource::Oidc {
+                let offered = unclaimed::offer(&*self.changes.storage, &account.host, account.id);
+                offered.await.map_err(Fault::new)?;
                 return Ok(Answer::Unclaimed);
             }
             if self.has_unpaused_password(&account.host, &login).await? {

@@ -6,12 +6,14 @@
 
 use eider_base::clock;
 use eider_config::Config;
+use eider_config::sources::SourceKind;
 use eider_storage::{
     AccountFilter, AccountId, AccountSource, AccountStatus, Error, NamedBy, Storage,
     chosen_name_key,
 };
 
 use super::stored_kind;
+use super::unclaimed::old_provider_key;
 use crate::account::changes::{Account, time_of};
 
 /// Set once [`note_old_sources`] has run on this database.
@@ -27,7 +29,8 @@ pub(crate) fn rebound_key(host: &str, id: AccountId) -> String {
     format!("name/{host}/rebound/{}", id.0)
 }
 
-/// Records which hosts' sources have recognised somebody before the upgrade. Call it before the first login.
+/// Records which hosts' sources have recognised somebody before the upgrade, and which hosts had a provider. Call it before
+/// the first login.
 ///
 /// # Errors
 /// If the database fails.
@@ -41,6 +44,10 @@ pub async fn note_old_sources(storage: &dyn Storage, config: &Config) -> Result<
         let Some(kind) = host.source.kind else {
             continue;
         };
+        if kind == SourceKind::Oidc {
+            let key = old_provider_key(&host.name);
+            storage.meta_init(&key, &now).await?;
+        }
         let of_source = AccountFilter {
             source: Some(stored_kind(kind)),
             ..AccountFilter::default()

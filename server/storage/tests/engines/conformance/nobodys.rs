@@ -6,6 +6,7 @@ pub const EXEMPT_CALLS: &[(&str, &str)] = &[
     ("account_create", "creates the account"),
     ("account_create_within", "creates the account"),
     ("account_from_id", "maintenance"),
+    ("account_with_subject", "by the id in the account source"),
     ("deleted_chat_accounts", "maintenance"),
     ("deleted_chat_advance", "maintenance"),
     ("deleted_chat_due", "maintenance"),
