@@ -9,6 +9,7 @@ pub mod message;
 pub mod notices;
 pub mod origin_ids;
 pub mod pipeline;
+pub mod quotations;
 pub mod recent;
 pub mod refusals;
 pub mod retraction;

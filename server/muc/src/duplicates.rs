@@ -14,12 +14,13 @@ use eider_core::sessions::resumable::Resumable;
 use eider_storage::{ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position};
 use eider_xmpp::jid::{BareJid, Jid};
 use eider_xmpp::ns;
-use eider_xmpp::payload::{quotation, stanza_id};
+use eider_xmpp::payload::stanza_id;
 use eider_xmpp::stanza::Stanza;
 use foldhash::fast::FixedState;
 
 use crate::delivery;
 use crate::presence::is_reserved_element;
+use crate::repeated_text::reduced_forms;
 use crate::room::{Effects, Incoming};
 use crate::task::{RoomState, Task};
 
@@ -135,12 +136,11 @@ impl Task {
             Fingerprint::new(&input.stanza, failed),
             origin_hash(&input.stanza),
         );
-        // The room may have removed the original's quotation (`hidden_history.rs`).
-        let unquoted = quotation::quoted_id(&input.stanza)
-            .map(|_| Fingerprint::new(&quotation::removed(&input.stanza), failed));
+        let reduced = reduced_forms(&input.stanza);
+        let reduced = Vec::from_iter(reduced.iter().map(|form| Fingerprint::new(form, failed)));
         let is_original = |one: &ArchivedDigests| {
             new.is(&one.sent)
-                || unquoted.as_ref().is_some_and(|new| new.is(&one.sent))
+                || reduced.iter().any(|new| new.is(&one.sent))
                 || (origin.is_some() && one.retracted == origin)
         };
         // The list is newest first, so this finds the oldest match. Clients resend in the original order.

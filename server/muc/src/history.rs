@@ -7,7 +7,7 @@ use eider_xmpp::element::Element;
 use eider_xmpp::jid::BareJid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::muc::HistoryWanted;
-use eider_xmpp::payload::{delay, stanza_id};
+use eider_xmpp::payload::{delay, quotation, stanza_id};
 use eider_xmpp::stanza::Stanza;
 
 use crate::slow_mode::SlowMode;
@@ -85,7 +85,11 @@ impl History {
                 newest.rows = (newest.rows + 1).min(ROWS_PER_MESSAGE_MAX);
             }
         } else if max > 0 {
-            let stanza = delayed(stanza, room, at);
+            let mut stanza = delayed(stanza, room, at);
+            let quoted = quotation::quoted_id(&stanza).and_then(|id| self.find(room, &id));
+            if quoted.is_some_and(|quoted| quoted.has("retracted", ns::RETRACTION)) {
+                stanza = quotation::removed(&stanza);
+            }
             self.bytes += stanza.as_bytes().len();
             self.entries.push_back(Entry {
                 at,
@@ -126,6 +130,20 @@ impl History {
             self.bytes -= entry.stanza.as_bytes().len();
             entry.stanza = with(&entry.stanza);
             self.bytes += entry.stanza.as_bytes().len();
+        }
+    }
+
+    /// Removes the quotations of the messages with these stanza-ids.
+    pub fn remove_quotations(&mut self, ids: &[String]) {
+        if ids.is_empty() {
+            return;
+        }
+        for entry in &mut self.entries {
+            if quotation::quoted_id(&entry.stanza).is_some_and(|id| ids.contains(&id)) {
+                self.bytes -= entry.stanza.as_bytes().len();
+                entry.stanza = quotation::removed(&entry.stanza);
+                self.bytes += entry.stanza.as_bytes().len();
+            }
         }
     }
 

@@ -69,6 +69,7 @@ mod rate_limit;
 mod read_position;
 mod recent_ids;
 mod rejoin;
+mod repeated_text;
 mod reports;
 mod requests;
 mod retired_nicks;

@@ -23,6 +23,7 @@ use eider_base::{clock, fault};
 use eider_core::gateway_permissions::may_create_rooms;
 use eider_core::hooks::room_members;
 use eider_core::messages::message::Message;
+use eider_core::messages::quotations;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::remote_sessions::placeholder_session;
 use eider_core::sessions::step::Step;
@@ -82,11 +83,12 @@ async fn read_history(storage: &dyn Storage, room: &mut Room) -> Result<(), eide
             break;
         }
     }
-    pages
-        .iter()
-        .rev()
-        .flatten()
-        .for_each(|row| room.restore_to_history(row));
+
+    let mut rows = Vec::from_iter(pages.into_iter().rev().flatten());
+    quotations::remove_deleted(storage, &room.ids.messages, room.id(), &mut rows).await;
+    for row in &rows {
+        room.restore_to_history(row);
+    }
     Ok(())
 }
 

@@ -169,10 +169,10 @@ impl Room {
         let message = self.without_hidden_quotation(message);
         if to_archive {
             self.store_boundaries(out);
-            if let Some(correction) = self.correction(input, &message) {
-                out.0.push(Effect::Correct(Box::new(correction)));
-                return Ok(());
-            }
+        }
+        if let Some(correction) = self.correction(input, &message, to_archive) {
+            out.0.push(Effect::Correct(Box::new(correction)));
+            return Ok(());
         }
         out.0.push(Effect::Commit {
             stanza: message,

@@ -170,10 +170,8 @@ impl Room {
         (position, named): &(Position, Stanza),
         versions: &[(Position, Stanza)],
     ) -> Redaction {
-        let own = self.occupant_id(&retraction.input.from.bare);
-        let was_anonymous = self.config.shows_jids && position.0 <= self.config.anonymous_up_to;
-        let has_earlier_id = self.config.anonymity_changes > 0 && !has_occupant_id(named, &own);
-        if retraction.is_moderated || !(was_anonymous || has_earlier_id) {
+        let author = &retraction.input.from.bare;
+        if retraction.is_moderated || !self.predates_whois(author, *position, named) {
             return self.redaction_for(versions, &retraction.retracted);
         }
 
@@ -222,6 +220,7 @@ impl Room {
                 |message: &Stanza| tombstone(message, room.as_str(), &redaction.retracted);
             self.history.replace(room, id, to_tombstone);
         }
+        self.history.remove_quotations(&redaction.ids);
     }
 
     /// Returns the retraction that an occupant's message contains, if any.

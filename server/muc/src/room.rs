@@ -34,7 +34,6 @@ use crate::contact_policies::PolicyCheck;
 use crate::earlier_pseudonyms::EarlierPseudonyms;
 use crate::forwarded_requests::ForwardedRequests;
 use crate::granted_roles::GrantedRoles;
-use crate::hidden_history::Correction;
 use crate::hidden_members::ShownNicks;
 use crate::history::{History, delayed};
 use crate::large_rooms::Audience;
@@ -47,6 +46,7 @@ use crate::push::Wakeable;
 use crate::rate_limit::RateLimiter;
 use crate::read_position::{Notes, ReadPosition};
 use crate::recent_ids::RecentIds;
+use crate::repeated_text::Correction;
 use crate::stored_steps::StoredSteps;
 use crate::subscriptions::followers::Publication;
 use crate::withheld::Withheld;
@@ -149,7 +149,7 @@ pub enum Effect {
         sender: Jid,
         is_archived: bool,
     },
-    /// Commits a correction, unless its original is hidden from a member.
+    /// Commits a correction, unless it would reveal its original or its author.
     Correct(Box<Correction>),
     /// Reflects a message only to its sender, in a large room.
     Withhold(Box<Withheld>),

@@ -14,7 +14,7 @@ use eider_base::weak_map::WeakMap;
 use eider_config::{ArchiveDefault as HostDefault, ArchiveForce, Config, Feature, Host};
 use eider_core::account::cache::AccountCache;
 use eider_core::messages::stanza_ids::{StanzaIds, imported_id, imported_time};
-use eider_core::messages::{versions, with_files, without_markers};
+use eider_core::messages::{quotations, versions, with_files, without_markers};
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, STANZA_OVERHEAD_BYTES};
 use eider_storage::{
@@ -267,7 +267,7 @@ impl Archives {
         let _turn = self
             .turn(request.config, requester, request.archive.as_str())
             .await?;
-        let (found, addition) = if readers::is_requested(request, &query) {
+        let (mut found, addition) = if readers::is_requested(request, &query) {
             let found = readers::query(self, request, &filter, page).await;
             let (found, readers) = found.map_err(|error| storage_error(&error))?;
             (found, Some(readers))
@@ -278,6 +278,10 @@ impl Archives {
                 .map(|last| mam::whole_words(self.ids.encode(request.owner, last.0)));
             (found.page, whole_words)
         };
+        if request.senders.is_some() {
+            quotations::remove_deleted(&*self.storage, &self.ids, request.owner, &mut found.rows)
+                .await;
+        }
 
         let encryption = match hidden {
             Some(hidden) if query.wants_hidden_encryption && found.complete => {

@@ -14,13 +14,34 @@ const XHTML_IM: &str = "http://jabber.org/protocol/xhtml-im";
 /// The namespace of XEP-0394.
 const MARKUP: &str = "urn:xmpp:markup:0";
 
+/// A quick test that saves parsing most stored stanzas.
+pub fn may_be_in(xml: &[u8]) -> bool {
+    memchr::memmem::find(xml, ns::REPLY.as_bytes()).is_some()
+}
+
+/// The id of the message that a reply answers, whether it quotes that message or not.
+pub fn replied_id(message: &Stanza) -> Option<String> {
+    let reply = message.find("reply", ns::REPLY)?;
+    reply.attr("id").map(Cow::into_owned)
+}
+
 /// The id of the message that a reply quotes. `None` for an encrypted reply, whose offsets do not refer to its readable body.
 pub fn quoted_id(message: &Stanza) -> Option<String> {
-    let reply = message.find("reply", ns::REPLY)?;
-    if hints::is_encrypted(message) || !message.children().any(|child| is_mark(&child)) {
-        return None;
-    }
-    reply.attr("id").map(Cow::into_owned)
+    let id = replied_id(message)?;
+    let is_quoted =
+        !hints::is_encrypted(message) && message.children().any(|child| is_mark(&child));
+    is_quoted.then_some(id)
+}
+
+/// A reply that does not name the author of the answered message. `None` if it names none already.
+pub fn without_author(message: &Stanza) -> Option<Stanza> {
+    let mut reply = message.child("reply", ns::REPLY)?;
+    reply.attr("to")?;
+    reply.remove_attr("to");
+
+    let reply = Fragment::new(&reply);
+    let is_reply = |child: &Child<'_>| child.is("reply", ns::REPLY);
+    Some(message.rewrite().strip(&is_reply).append(&reply).build())
 }
 
 /// A reply without its quotation. Mentions and other offsets still mark the same characters. Translations and XHTML are dropped,

@@ -55,13 +55,11 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
         Address::Room(id) if xml.starts_with("<retract ") => {
             ("message type='groupchat'", life.model.may_retract(who, id))
         }
-        // The room refuses the correction of a message that it hides from a member.
-        Address::Room(id) if xml.starts_with("<replace ") && life.model.rooms[id].hides_history => {
-            (
-                "message type='groupchat'",
-                May & life.model.may_write(who, id),
-            )
-        }
+        // The room refuses the correction of a message that it hides from somebody, or that is from before a change of `whois`.
+        Address::Room(id) if xml.starts_with("<replace ") => (
+            "message type='groupchat'",
+            May & life.model.may_write(who, id),
+        ),
         Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
     };
     let is_accepted = if is_client {
