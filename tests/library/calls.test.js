@@ -642,6 +642,33 @@ describe("ringing", () => {
     await clock.wait(chat.close());
   });
 
+  test("the latest caller's requests are refused once he is removed from the contacts", async (t) => {
+    const clock = new FakeClock(t);
+    const BERT = "bert@example.org";
+    const server = Object.assign(new FakeServer(clock), { contacts: [BERT] });
+    let socket;
+    class WebSocket extends server.WebSocket {
+      constructor() {
+        socket = super();
+      }
+    }
+    const login = { url: "wss://example.org/ws", address: ACCOUNT, password: "secret" };
+    const chat = createChat({ ...login, WebSocket, calls: calls(PLATFORM) });
+    await clock.pass(1000);
+    server.write(BERT, "bert", propose("b"));
+    await clock.pass(70_000);
+
+    const answers = [];
+    socket.send = (frame) => frame.includes('id="ping"') && answers.push(parse(frame).attrs.type);
+    const ping = `<iq type='get' id='ping' from='${BERT}/phone'><ping xmlns='urn:xmpp:ping'/></iq>`;
+    const item = `<item jid='${BERT}' subscription='remove'/>`;
+    const removal = `<iq type='set' id='push'><query xmlns='jabber:iq:roster'>${item}</query></iq>`;
+    for (const frame of [ping, removal, ping]) socket.write(frame);
+    await clock.pass(1000);
+    assert.deepEqual(answers, ["result", "error"]);
+    await clock.wait(chat.close());
+  });
+
   /** Whether each of the client's presences has announced calls. */
   const announcements = ({ received }) =>
     received

@@ -216,8 +216,7 @@ test("a user and a private group on Prosody", async (t) => {
     assert.equal(await answerTo("on", session), await answerTo("off", `${carla.address}/offline`));
 
     await carla.say(ROMEO, "Yes");
-    romeo.send(`<iq type='get' id='known' to='${session}'>${ping}</iq>`);
-    await romeo.gets(/<iq(?=[^>]* id='known')(?=[^>]* type='result')/);
+    assert.match(await answerTo("written", session), /service-unavailable/);
   });
 
   await t.test(

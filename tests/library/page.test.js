@@ -472,7 +472,7 @@ describe("strangers", () => {
     assert.equal(isAsked(REMOTE), true);
   });
 
-  test("their requests are refused, also during the login", async (t) => {
+  test("their requests are refused, also during the login and if the user has written", async (t) => {
     const clock = new FakeClock(t);
     const server = Object.assign(new FakeServer(clock), { contacts: [CONTACT] });
     const PEN_PAL = "pia@far.example";
@@ -482,7 +482,7 @@ describe("strangers", () => {
       "example.org": "result",
       [`${ACCOUNT}/laptop`]: "result",
       [`${CONTACT}/phone`]: "result",
-      [`${PEN_PAL}/phone`]: "result",
+      [`${PEN_PAL}/phone`]: "error",
       [`${JOINED}/anna`]: "result",
       [`${STRANGER}/phone`]: "error",
       [`${REMOTE}/phone`]: "error",

@@ -99,6 +99,12 @@ class Calls {
         this.#attached = { ...parts, tools, callers, inbox, messages: new Messages(session) };
         session.handlers.set(ns.JINGLE, (request, connection) => this.#answer(request, connection));
         session.savers.push(async () => this.#apply({ type: 'leave' }));
+        // A removed contact must not keep getting answers because the latest call was with him.
+        contacts.renamed.on((addresses) => {
+            const { callPeer } = session.strangers;
+            if (!this.#ongoing && addresses.includes(callPeer) && !contacts.has(callPeer))
+                session.strangers.callPeer = '';
+        });
         // No message passes a block, so nothing else would end the call.
         contacts.blocked.subscribe(() => {
             const call = this.#ongoing;

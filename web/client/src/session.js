@@ -36,7 +36,7 @@ const STABLE_MS = 5000;
 const FLUSH_MS = 3000;
 /** How long `close` waits for unsent messages that only the memory has. */
 const LAST_FLUSH_MS = 15_000;
-/** The most requests that wait for the decision whether their sender is a stranger. Further ones are refused. */
+/** The most requests that wait for the contacts to be loaded. Further ones are refused. */
 const UNDECIDED_MAX = 200;
 const PAUSED = { code: 'paused', message: 'The app has paused the connection.' };
 
@@ -287,21 +287,20 @@ export class Session {
     }
 
     /**
-     * A stranger gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3).
+     * A non-contact gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3).
      * @param {Element} request
      * @param {Connection} connection
      */
     async #answer(request, connection) {
         const { from = this.account } = request.attrs;
-        let isKnown = this.strangers.isKnown(from);
-        if (!isKnown && this.#undecided < UNDECIDED_MAX) {
+        if (!this.strangers.getsAnswers(from) && this.#undecided < UNDECIDED_MAX) {
             this.#undecided++;
-            isKnown = await this.strangers.isKnownByNow(from).catch(() => false);
+            await this.connected().catch(() => {});
             this.#undecided--;
         }
 
         const handler = this.handlers.get(request.getChildElements()[0]?.getNS());
-        if (!isKnown) connection.send(refusalOf(request));
+        if (!this.strangers.getsAnswers(from)) connection.send(refusalOf(request));
         else if (handler) handler(request, connection);
         else connection.send(answerTo(request, this.account, this.features));
     }

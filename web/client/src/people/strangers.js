@@ -36,7 +36,7 @@ export class Strangers {
         for (const { on } of [this.changed, groups.membersChanged]) {
             on(() => {
                 for (const address of this.#unasked)
-                    if (this.isKnown(address)) profiles.changed.emit(address);
+                    if (this.#isKnown(address)) profiles.changed.emit(address);
             });
         }
     }
@@ -46,18 +46,8 @@ export class Strangers {
      * @param {string} address
      */
     isAccepted(address) {
-        const { session, contacts, groups } = this.#parts;
-        const group = groups.find(address);
-        if (!group) {
-            // Somebody whom she has added counts until he refuses.
-            const {
-                subscription = 'none',
-                ask,
-                approved,
-            } = contacts.items.get(address)?.attrs ?? {};
-            const isContact = subscription !== 'none' || ask === 'subscribe' || isTrue(approved);
-            return isContact || address === session.account || this.written.has(address);
-        }
+        const group = this.#parts.groups.find(address);
+        if (!group) return this.#isContact(address) || this.written.has(address);
 
         // A stranger can subscribe the user to his group.
         const isImposed =
@@ -76,8 +66,12 @@ export class Strangers {
         return this.isAccepted(address);
     }
 
-    /** Whether somebody is accepted, or sees the session anyway, as its server or in a call or group. @param {string} full */
-    isKnown(full) {
+    /**
+     * Whether somebody is a contact, or sees the session anyway, as its server or in a call or group. It is not enough that the
+     * user has written to him, because a removed contact could then poll her presence.
+     * @param {string} full
+     */
+    getsAnswers(full) {
         const { session, groups } = this.#parts;
         const address = bare(full);
         const own = [domainOf(session.account), ...Object.values(session.services ?? {})];
@@ -89,15 +83,28 @@ export class Strangers {
                     [...group.occupants.values()].some((one) => one.address === address)));
         return (
             [...own, this.callPeer].includes(address) ||
-            this.isAccepted(address) ||
+            (groups.find(address) ? this.isAccepted(address) : this.#isContact(address)) ||
             groups.all().some(isShared)
         );
     }
 
+    /** @param {string} full */
+    #isKnown(full) {
+        return this.getsAnswers(full) || this.isAccepted(bare(full));
+    }
+
     /** The same, once the contacts are loaded and the archive is searched. @param {string} full */
-    async isKnownByNow(full) {
+    async #isKnownByNow(full) {
         await this.#parts.session.connected();
-        return this.isKnown(full) || this.isAcceptedByNow(bare(full));
+        return this.#isKnown(full) || this.isAcceptedByNow(bare(full));
+    }
+
+    /** Somebody whom the user has added counts until he refuses, and so does she herself. @param {string} address */
+    #isContact(address) {
+        const { session, contacts } = this.#parts;
+        const { subscription = 'none', ask, approved } = contacts.items.get(address)?.attrs ?? {};
+        const isAdded = subscription !== 'none' || ask === 'subscribe' || isTrue(approved);
+        return isAdded || address === session.account;
     }
 
     /** Whether a profile may be requested. If not, `profiles.changed` reports when it may. @param {string} address */
@@ -108,9 +115,9 @@ export class Strangers {
             groups.find(address)?.isLocal || domainOf(address) === domainOf(session.account);
         const mayAsk =
             (isLocal && address === bare(address)) ||
-            (await this.isKnownByNow(address)) ||
+            (await this.#isKnownByNow(address)) ||
             (!contacts.has(address) && (await names.read([address])).has(address)) ||
-            this.isKnown(address);
+            this.#isKnown(address);
         if (!mayAsk) this.#unasked.add(address);
         return mayAsk;
     }
