@@ -164,7 +164,8 @@ export const ENGLISH = {
     addContact: 'Add to contacts',
     requestSent: 'Your contact request was sent.',
     removeContact: 'Remove from contacts',
-    removeContactHint: 'You will no longer see each other online. The chat stays.',
+    removeContactHint:
+        'You will no longer see each other online. The chat stays. Unless you also block this person, they can still find out when you are online.',
     block: 'Block',
     blockHint: '{name} will no longer be able to write to you.',
     unblock: 'Unblock',
