@@ -170,6 +170,8 @@ impl Reader<'_> {
                 if affiliation != "member" || followed.as_deref() != Some(room) {
                     let limit = if ends {
                         "but not to later ones"
+                    } else if affiliation == "outcast" {
+                        "so later members of the group are not banned, and those who leave it stay banned"
                     } else {
                         "and stays if they leave the group"
                     };

@@ -234,6 +234,15 @@ fn a_room_keeps_its_configuration_and_affiliations() {
     assert_eq!(affiliations.collect::<Vec<_>>(), expected);
 }
 
+#[test]
+fn the_ban_of_a_group_warns_that_later_members_are_not_banned() {
+    let ban = "'cdgn0tbcclq76===@example.org/0', 40";
+    let dump = SAMPLE.replace("'mercutio@example.net', 40", ban);
+    let warnings = read_text("openfire-ban", &dump).warnings;
+    let text = "later members of the group are not banned";
+    assert!(warnings.iter().any(|one| one.contains(text)));
+}
+
 /// In `SAMPLE`, message 11 from Romeo is archived and also offline. Only Juliet has a stanza-id for it, `s-1`, so Romeo's copy
 /// gets the row's id. In the room, 12 is only in the monitoring plugin's archive, and `s-2` is both there and in the room's log.
 #[test]
