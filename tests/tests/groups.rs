@@ -260,7 +260,7 @@ async fn somebody_who_left_a_directory_group_during_a_move_loses_its_room() -> R
         "dn: {TEAM}\nobjectClass: groupOfNames\n{anna}{bert}\n\
          dn: cn=Other,ou=groups,dc=example,dc=org\nobjectClass: groupOfNames\n{bert}{carl}"
     ))?;
-    let give_room = format!("group set Team@localhost --room {ROOM}");
+    let give_room = format!("group set Team@localhost --room {ROOM} --everybody --shown-to Other");
     let members = |server: &Server| {
         let shown = server.json_rows(&["room", "show", ROOM])?;
         anyhow::Ok(shown[0]["members"].to_string().replace("@localhost", ""))
@@ -274,21 +274,31 @@ async fn somebody_who_left_a_directory_group_during_a_move_loses_its_room() -> R
     run(&old, &admit, "").await?;
     let export = old.directory.join("export").display().to_string();
     run(&old, &format!("export {export}"), "").await?;
-    slapd.change(&format!(
-        "dn: {TEAM}\nchangetype: modify\ndelete: member\n{bert}"
-    ))?;
+    // The directory's first answer has no members, as if Eider could not read them.
+    let replace = |dn: &str, members: &str| {
+        format!("dn: {dn}\nchangetype: modify\nreplace: member\n{members}")
+    };
+    for dn in [TEAM, "cn=Other,ou=groups,dc=example,dc=org"] {
+        slapd.change(&replace(dn, &member("gone")))?;
+    }
 
     let new = Server::plan(Kind::Eider, &with_directory(&slapd))?;
     run(&new, &format!("import {export}"), "").await?;
+    let team = new
+        .json_rows(&["group", "show", "Team@localhost"])?
+        .remove(0);
+    ensure!(
+        team["room"] == ROOM && team["everybody"] == true && team["shown_to"][0] == "Other",
+        "{team}"
+    );
     new.run()?;
-    until_applied(&new).await?;
     run(&new, "group sync localhost", "").await?;
     slapd.kill();
-    run(&new, &give_room, "").await?;
     refused(&new, "group sync localhost", "left unchanged").await?;
     assert_eq!(members(&new)?, r#"["anna","bert","carl"]"#);
 
     slapd.run()?;
+    slapd.change(&replace(TEAM, &anna))?;
     run(&new, "group sync localhost", "").await?;
     assert_eq!(members(&new)?, r#"["anna","carl"]"#);
     Ok(())

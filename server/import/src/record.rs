@@ -120,6 +120,7 @@ pub enum Record {
         /// The address of its room.
         room: Option<String>,
     },
+    DirectoryGroup(DirectoryGroup),
     /// An Eider-specific setting of an account or a room, from Eider's own export. The value is JSON.
     Setting {
         name: String,
@@ -136,6 +137,17 @@ pub struct Account {
     pub created_at: Option<i64>,
 }
 
+/// The settings of a shared group whose members come from the host's directory. Only Eider's own export has it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DirectoryGroup {
+    pub name: String,
+    /// The permanent id of its entry in the directory.
+    pub entry_id: Option<String>,
+    pub viewers: Viewers,
+    /// The address of its room.
+    pub room: Option<String>,
+}
+
 /// Who sees a shared group apart from its members.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Viewers {
@@ -149,8 +161,6 @@ pub struct Viewers {
 /// The start of the name of a host's [`Record::Setting`] with a default contact policy, as commands write it. The rest is the
 /// name of a shared group, or empty for the host's own default.
 pub const DEFAULT_POLICY: &str = "default-policy ";
-/// Like [`DEFAULT_POLICY`], for a group that comes from a directory and therefore has no [`Record::Group`].
-pub const DIRECTORY_POLICY: &str = "directory-policy ";
 /// The [`Record::Setting`] with the contact policy that an account has from a group or its host.
 pub const INHERITED_POLICY: &str = "inherited-contact-policy";
 /// The [`Record::Setting`] with what shared groups have given an account in their rooms.
@@ -477,7 +487,7 @@ impl Record {
             Record::Offline(_) => Kind::Offline,
             Record::Upload(_) => Kind::Upload,
             Record::HeldName(_) => Kind::HeldName,
-            Record::Group { .. } => Kind::Group,
+            Record::Group { .. } | Record::DirectoryGroup(_) => Kind::Group,
             Record::Setting { .. } => Kind::Setting,
         }
     }
@@ -500,6 +510,7 @@ impl Record {
             | Record::HeldName(
                 HeldName::Account { name: key, .. } | HeldName::Room { name: key, .. },
             )
+            | Record::DirectoryGroup(DirectoryGroup { name: key, .. })
             | Record::Group { name: key, .. } => key.clone(),
             // No localpart contains a `/`.
             Record::HeldName(HeldName::Salt(salt)) => format!("/{salt}"),

@@ -27,7 +27,7 @@ use rusqlite::{Connection, OptionalExtension, params};
 pub use self::batches::{Cursor, Origin};
 pub use self::checks::{LimitExcess, Limits, Staged};
 pub use self::report::{Counts, Note, RecordOutcome};
-use crate::record::{Account, DEFAULT_POLICY, DIRECTORY_POLICY, Kind, Owner, Record};
+use crate::record::{Account, DEFAULT_POLICY, Kind, Owner, Record};
 use crate::sink::{Error, Place, Sink};
 
 /// The size limit of a record, so that a batch with it still fits into one request to the server.
@@ -336,11 +336,9 @@ fn conflict(record: &Record, earlier: &Record, is_same_source: bool) -> Option<&
 /// Whether a record belongs to a host or a service. Everything else needs an account or a room.
 fn is_of_host(record: &Record) -> bool {
     match record {
-        Record::Group { .. } | Record::HeldName(_) => true,
+        Record::Group { .. } | Record::DirectoryGroup(_) | Record::HeldName(_) => true,
         Record::Upload(upload) => upload.former_owner.is_some(),
-        Record::Setting { name, .. } => {
-            name.starts_with(DEFAULT_POLICY) || name.starts_with(DIRECTORY_POLICY)
-        }
+        Record::Setting { name, .. } => name.starts_with(DEFAULT_POLICY),
         _ => false,
     }
 }

@@ -21,7 +21,7 @@ use percent_encoding::percent_decode_str;
 
 use self::document::Document;
 use crate::files;
-use crate::record::{DEFAULT_POLICY, DIRECTORY_POLICY, Fields, Kind, Owner, Record};
+use crate::record::{DEFAULT_POLICY, DirectoryGroup, Fields, Kind, Owner, Record, Viewers};
 use crate::sink::{Error, Place, Sink, Source};
 
 /// The name of a file that is in the directory of Eider's export until that is complete.
@@ -243,6 +243,10 @@ impl<'a> Reader<'a> {
                     Ok(())
                 }
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
+                (ns::EIDER_EXPORT, "directory-group") => {
+                    let owner = Owner::host(host);
+                    reader.convert(document, child, &owner, Kind::Group, &directory_group)
+                }
                 (ns::EIDER_EXPORT, "default-policy") => reader.convert(
                     document,
                     child,
@@ -280,15 +284,7 @@ impl<'a> Reader<'a> {
                 name: required(&group, "name")?,
                 members: members.map(str::to_owned).collect(),
                 room: group.attr("room").map(str::to_owned),
-                viewers: crate::record::Viewers {
-                    id: required(&group, "name")?,
-                    groups: group
-                        .children()
-                        .filter_map(|viewer| viewer.attr("group"))
-                        .map(str::to_owned)
-                        .collect(),
-                    everybody: group.attr("everybody") == Some("true"),
-                },
+                viewers: viewers(&group)?,
             })
         })
     }
@@ -349,15 +345,28 @@ impl<'a> Reader<'a> {
     }
 }
 
+fn viewers(group: &Element) -> Result<Viewers, String> {
+    let groups = group.children().filter_map(|viewer| viewer.attr("group"));
+    Ok(Viewers {
+        id: required(group, "name")?,
+        groups: groups.map(str::to_owned).collect(),
+        everybody: group.attr("everybody") == Some("true"),
+    })
+}
+
+fn directory_group(group: Element) -> Result<Record, String> {
+    Ok(Record::DirectoryGroup(DirectoryGroup {
+        name: required(&group, "name")?,
+        entry_id: optional(&group, "entry-id"),
+        viewers: viewers(&group)?,
+        room: optional(&group, "room"),
+    }))
+}
+
 fn default_policy(element: Element) -> Result<Record, String> {
     let group = element.attr("group").unwrap_or_default();
-    let prefix = if element.attr("directory") == Some("true") {
-        DIRECTORY_POLICY
-    } else {
-        DEFAULT_POLICY
-    };
     Ok(Record::Setting {
-        name: format!("{prefix}{group}"),
+        name: format!("{DEFAULT_POLICY}{group}"),
         value: element.text(),
     })
 }

@@ -104,7 +104,7 @@ fn listed_names<'a>(group: &SharedGroup, entries: &'a [SourceGroup]) -> Option<H
 }
 
 /// Whether an administrator has set anything for a group that its entry could not restore.
-fn has_settings(group: &SharedGroup, all: &[SharedGroup]) -> bool {
+pub(crate) fn has_settings(group: &SharedGroup, all: &[SharedGroup]) -> bool {
     group.room.is_some()
         || group.everybody
         || group.talks_to.is_some()
@@ -230,6 +230,11 @@ impl SharedGroups {
         host: &str,
         entries: &[SourceGroup],
     ) -> Result<(), Failure> {
+        // Eider may lack the right to read members. `check_visible` cannot tell while the imported groups are still empty.
+        if entries.iter().all(|entry| entry.members.is_empty()) {
+            return Ok(());
+        }
+
         let storage = &*self.storage;
         let mut groups = list(storage, host, "", usize::MAX).await?;
         groups.retain(|group| group.from_directory && group.room.is_some());

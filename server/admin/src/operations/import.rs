@@ -132,14 +132,14 @@ inputs! {
         pub room: Option<String>,
     }
 
-    /// Creates a directory's group with its default contact policy, unless it exists. Returns whether it was created.
+    /// Creates a directory's group without members, unless it exists. Returns whether it was created.
     pub struct ImportDirectoryGroup {
         /// The group's host.
         pub host: String,
         /// The group's name.
         pub name: String,
-        /// `everyone`, `host`, `server`, or domains separated by commas.
-        pub talks_to: String,
+        /// The permanent id of its entry in the directory.
+        pub entry_id: Option<String>,
     }
 
     /// Makes an account inherit its imported contact policy, if the defaults give the same. Returns whether it stays its own.

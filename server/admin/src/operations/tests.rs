@@ -168,7 +168,7 @@ import-owners {"request":"import-owners","domain":"one.example","is_room":false,
 import-held-names {"request":"import-held-names","domain":"one.example","records":[{"salt":"hunter2"}],"recreate":false}
 import-group-marked {"request":"import-group-marked","host":"one.example","name":"A b","entries":["a"]}
 import-group-mark {"request":"import-group-mark","host":"one.example","name":"A b","set":["a"],"clear":["b"],"room":"a@conference.one.example"}
-import-directory-group {"request":"import-directory-group","host":"one.example","name":"A b","talks_to":"host"}
+import-directory-group {"request":"import-directory-group","host":"one.example","name":"A b","entry_id":"e1"}
 import-inherited-policy {"request":"import-inherited-policy","owner":"a@one.example"}
 transfer-list {"request":"transfer-list","host":"one.example","account":"a@one.example","month":"2026-03","limit":5}
 quota-show {"request":"quota-show","account":"a@one.example"}

@@ -346,31 +346,41 @@ impl Sender<'_> {
         while !cursor.is_done() {
             let (records, origins) = self.staging.borrow().batch(&mut cursor)?;
             for (record, origin) in records.into_iter().zip(origins) {
-                let outcome = match record {
-                    Record::Upload(upload) => self.send_file(owner, upload).await?,
+                let (name, viewers, sent) = match record {
+                    Record::Upload(upload) => {
+                        let outcome = self.send_file(owner, upload).await?;
+                        self.record_outcome(owner, &[origin], &outcome)?;
+                        continue;
+                    }
                     Record::Group {
                         name,
                         members,
                         viewers,
                         room,
                     } => {
-                        match self.send_group(&owner.host, &name, &members, room).await? {
-                            // Its contacts must not become permanent, as those of a rejected group do.
-                            None => refused(format!(
-                                "{name} was imported before, and has been removed or renamed on Eider since; --recreate imports it again"
-                            )),
-                            Some(outcome) if outcome.refused.is_some() => {
-                                rejected.push(name);
-                                outcome
-                            }
-                            Some(outcome) => {
-                                names.insert(viewers.id.clone(), name.clone());
-                                groups.push((name, viewers));
-                                outcome
-                            }
-                        }
+                        let sent = self.send_group(&owner.host, &name, &members, room).await?;
+                        (name, viewers, sent)
+                    }
+                    Record::DirectoryGroup(group) => {
+                        let sent = self.send_directory_group(&owner.host, &group).await?;
+                        (group.name, group.viewers, sent)
                     }
                     _ => continue,
+                };
+                let outcome = match sent {
+                    // Its contacts must not become permanent, as those of a rejected group do.
+                    None => refused(format!(
+                        "{name} was imported before, and has been removed or renamed on Eider since; --recreate imports it again"
+                    )),
+                    Some(outcome) if outcome.refused.is_some() => {
+                        rejected.push(name);
+                        outcome
+                    }
+                    Some(outcome) => {
+                        names.insert(viewers.id.clone(), name.clone());
+                        groups.push((name, viewers));
+                        outcome
+                    }
                 };
                 self.record_outcome(owner, &[origin], &outcome)?;
             }

@@ -9,7 +9,9 @@ use eider_config::Host;
 use eider_import::xep0227::INCOMPLETE;
 use eider_muc::RoomConfig;
 use eider_s2s::rules;
-use eider_storage::{AccountId, AccountSummary, ContactPolicy, RoomFound, RoomsListed};
+use eider_storage::{
+    AccountId, AccountSummary, ContactPolicy, RoomFound, RoomsListed, SharedGroup,
+};
 use eider_uploads::store::Files;
 use eider_xmpp::element::Element;
 use eider_xmpp::ns;
@@ -19,6 +21,7 @@ use super::output::{Output, create};
 use super::uploads::Copier;
 use super::{Error, Export, Exported, PAGE_ROWS, Reader};
 use crate::account_status::policy_text;
+use crate::groups::directory::has_settings;
 
 const MAIN_FILE: &str = "server-data.xml";
 /// The longest file name of common file systems.
@@ -176,44 +179,55 @@ impl Export {
         }
     }
 
-    /// Writes the host's shared groups. Of those from a directory, only the default contact policies are written.
+    /// Writes the host's shared groups. Those from a directory are written without members, and only if they have settings.
     async fn groups(&mut self, out: &mut Output, host: &str) -> Result<(), Error> {
-        let mut last = None::<String>;
+        // The groups so far, without their members.
+        let mut all = Vec::<SharedGroup>::new();
         loop {
-            let first = last.as_deref().unwrap_or_default();
+            let last = all.last().map(|group| group.name.as_str());
+            let first = last.unwrap_or_default();
             // Pages are small, because a group can have thousands of members. Each page repeats the last group of the previous one.
             let mut page = self.storage.group_list(host, first, 10).await?;
-            page.retain(|group| Some(&group.name) != last.as_ref());
-            let Some(group) = page.last() else {
-                return Ok(());
-            };
-            last = Some(group.name.clone());
-            for group in page {
+            page.retain(|group| Some(group.name.as_str()) != last);
+            if page.is_empty() {
+                break;
+            }
+            for mut group in page {
                 if let Some(policy) = &group.talks_to {
-                    let element = default_policy(policy)
-                        .with_attr("group", group.name.clone())
-                        .with_attr_opt("directory", group.from_directory.then_some("true"));
+                    let element = default_policy(policy).with_attr("group", group.name.clone());
                     out.element(&element, ns::PIE);
                 }
-                if group.from_directory {
-                    continue;
+                let members = std::mem::take(&mut group.members).into_iter();
+                if !group.from_directory {
+                    let member = |name: String| {
+                        Element::new("member", ns::EIDER_EXPORT).with_attr("name", name)
+                    };
+                    let element = group_element("group", &group).with_children(members.map(member));
+                    out.element(&element, ns::PIE);
                 }
-                let member =
-                    |name: String| Element::new("member", ns::EIDER_EXPORT).with_attr("name", name);
-                let viewer = |name: String| {
-                    Element::new("shown-to", ns::EIDER_EXPORT).with_attr("group", name)
-                };
-                let element = Element::new("group", ns::EIDER_EXPORT)
-                    .with_attr("name", group.name)
-                    .with_attr_opt("room", group.room.map(|(jid, _)| jid))
-                    .with_attr_opt("everybody", group.everybody.then_some("true"))
-                    .with_children(group.shown_to.into_iter().map(viewer))
-                    .with_children(group.members.into_iter().map(member));
-                out.element(&element, ns::PIE);
+                all.push(group);
             }
             out.drain().await?;
         }
+
+        for group in &all {
+            if group.from_directory && has_settings(group, &all) {
+                let element = group_element("directory-group", group)
+                    .with_attr_opt("entry-id", group.entry_id.clone());
+                out.element(&element, ns::PIE);
+            }
+        }
+        Ok(())
     }
+}
+
+fn group_element(tag: &'static str, group: &SharedGroup) -> Element {
+    let viewer = |name: String| Element::new("shown-to", ns::EIDER_EXPORT).with_attr("group", name);
+    Element::new(tag, ns::EIDER_EXPORT)
+        .with_attr("name", group.name.clone())
+        .with_attr_opt("room", group.room.clone().map(|(jid, _)| jid))
+        .with_attr_opt("everybody", group.everybody.then_some("true"))
+        .with_children(group.shown_to.iter().cloned().map(viewer))
 }
 
 fn default_policy(policy: &ContactPolicy) -> Element {

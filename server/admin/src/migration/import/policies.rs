@@ -1,4 +1,4 @@
-//! Imports inherited contact policies, and the default policies of a directory's groups.
+//! Imports inherited contact policies, and creates a directory's groups for their settings.
 //!
 //! Accounts are imported before groups and defaults, and must not be less restricted meanwhile. So an inherited policy is first
 //! stored as the account's own. At the end of the pass, it is *released* if the defaults give the account the same policy. A mark
@@ -9,7 +9,6 @@ use eider_storage::{Error, ImportMark, SharedGroup};
 
 use super::merge::{Key, Value, digest_of, encode};
 use super::owner::{Owner, Values};
-use crate::account_status::parse_policy;
 use crate::groups::{self, GROUPS_MAX, lock_editing};
 use crate::migration::export::settings::{self, CONTACT_POLICY};
 use crate::operations::Context;
@@ -99,11 +98,11 @@ pub async fn release(context: &Context, address: &str) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// Creates a directory's group without members, so that its policy applies as soon as the directory names them. Returns false if
-/// a group has that name already.
+/// Creates a directory's group without members, so that its settings apply as soon as the directory names them. Returns false if
+/// the group exists already.
 ///
 /// # Errors
-/// If the name or the policy is invalid, the host has too many groups, or the database fails.
+/// If the name is invalid or belongs to another group, the host has too many groups, or the database fails.
 pub async fn directory_group(
     context: &Context,
     request: ImportDirectoryGroup,
@@ -111,18 +110,28 @@ pub async fn directory_group(
     let ImportDirectoryGroup {
         host,
         name,
-        talks_to,
+        entry_id,
     } = request;
     context.require_host(&host)?;
     if !groups::is_name(&name) {
         return Err(Failure::usage(format!("{name:?} is not a group's name")));
     }
-    let talks_to = Some(parse_policy(&talks_to, &context.config)?);
 
     let _editing = lock_editing(&host).await;
     let others = groups::list(context.storage(), &host, "", GROUPS_MAX).await?;
-    if others.iter().any(|other| other.name == name) {
+    if let Some(other) = others.iter().find(|other| other.name == name) {
+        // The members of another group would get the room, and so its history.
+        let is_other_entry =
+            entry_id.is_some() && other.entry_id.is_some() && other.entry_id != entry_id;
+        if !other.from_directory || is_other_entry {
+            let what = "another group has this name on Eider; see `eider group set` for its room and viewers";
+            return Err(Failure::usage(what.to_owned()));
+        }
         return Ok(false);
+    }
+    if entry_id.is_some() && others.iter().any(|other| other.entry_id == entry_id) {
+        let what = "the directory has renamed this group since the export; export again";
+        return Err(Failure::usage(what.to_owned()));
     }
     if others.len() >= GROUPS_MAX {
         let what = format!("a host can have at most {GROUPS_MAX} groups");
@@ -131,7 +140,7 @@ pub async fn directory_group(
     let group = SharedGroup {
         name,
         from_directory: true,
-        talks_to,
+        entry_id,
         ..SharedGroup::default()
     };
     context.accounts().save_group(&host, None, &group).await?;

@@ -1,5 +1,6 @@
 //! Sends shared groups. The server has a mark for each *entry* that an import has put into a group: the group itself, a member, a
-//! viewer or a policy. An entry that has a mark and is missing was removed on Eider, and stays out. `absent.rs` removes members.
+//! viewer, a policy, or the room of a directory's group. An entry that has a mark and is missing was removed on Eider, and stays
+//! out. `absent.rs` removes members.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -10,7 +11,7 @@ use eider_admin::operations::import::{
     member_entry,
 };
 use eider_admin::protocol::{Failure, FailureKind};
-use eider_import::record::{DEFAULT_POLICY, DIRECTORY_POLICY, Viewers};
+use eider_import::record::{DEFAULT_POLICY, DirectoryGroup, Viewers};
 use eider_import::staging::{Cursor, Staged};
 use eider_import::{Kind, Owner, Record};
 
@@ -25,6 +26,10 @@ fn viewer_entries(groups: &[String], everybody: bool) -> BTreeSet<String> {
     groups
         .chain(everybody.then(|| EVERYBODY.to_owned()))
         .collect()
+}
+
+fn room_entry(room: &str) -> String {
+    format!("room {room}")
 }
 
 fn policy_entry(talks_to: &str) -> String {
@@ -207,14 +212,8 @@ impl Sender<'_> {
                 let Record::Setting { name, value } = record else {
                     continue;
                 };
-                let domain = host.owner.host.as_str();
-                let sent = if let Some(group) = name.strip_prefix(DIRECTORY_POLICY) {
-                    self.send_directory_policy(domain, group, value).await
-                } else {
-                    let group = name.strip_prefix(DEFAULT_POLICY).unwrap_or_default();
-                    self.send_policy(domain, group, value).await
-                };
-                let outcome = match sent {
+                let group = name.strip_prefix(DEFAULT_POLICY).unwrap_or_default();
+                let outcome = match self.send_policy(&host.owner.host, group, value).await {
                     Err(failure) if is_refusal(&failure) => refused(failure.what),
                     result => result?,
                 };
@@ -224,25 +223,105 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Sets the default policy of a directory's group. A missing group is created, unless it was removed or renamed on Eider.
-    async fn send_directory_policy(
+    /// Creates a directory's group if needed, and gives it its room. `None` if it was imported before, and no longer exists.
+    pub(super) async fn send_directory_group(
         &self,
         host: &str,
-        name: &str,
-        talks_to: String,
-    ) -> Result<ImportOutcome, Failure> {
-        let entries = vec![policy_entry(&talks_to)];
-        let was_imported = !self.marked(host, name, entries).await?.is_empty();
+        group: &DirectoryGroup,
+    ) -> Result<Option<ImportOutcome>, Failure> {
+        let name = group.name.as_str();
+        let show = GroupShow {
+            group: format!("{name}@{host}"),
+        };
+        let was_imported = !self
+            .marked(host, name, vec![GROUP.to_owned()])
+            .await?
+            .is_empty();
+        if was_imported && !self.job.import.recreate {
+            match self.ask(&show).await {
+                Err(failure) if failure.kind == FailureKind::NotFound => return Ok(None),
+                result => drop(result?),
+            }
+        }
+
         let create = ImportDirectoryGroup {
             host: host.to_owned(),
             name: name.to_owned(),
-            talks_to: talks_to.clone(),
+            entry_id: group.entry_id.clone(),
         };
-        let is_created = (!was_imported || self.job.import.recreate) && self.ask(&create).await?;
+        let is_created = match self.ask(&create).await {
+            Err(failure) if is_refusal(&failure) => {
+                return Ok(Some(refused(format!("{name}: {}", failure.what))));
+            }
+            result => result?,
+        };
+        let mut mark = ImportGroupMark {
+            host: host.to_owned(),
+            name: name.to_owned(),
+            set: vec![GROUP.to_owned()],
+            clear: Vec::new(),
+            room: None,
+        };
+        let present = self.ask(&show).await?;
+        self.follow_room(&present, group.room.as_deref(), is_created, &mut mark)
+            .await?;
+        self.ask(&mark).await?;
+        Ok(Some(ImportOutcome {
+            stored: Vec::from_iter(is_created.then_some(0)),
+            ..ImportOutcome::default()
+        }))
+    }
 
-        let mut outcome = self.send_policy(host, name, talks_to).await?;
-        outcome.stored.extend(is_created.then_some(0));
-        Ok(outcome)
+    /// Gives a directory's group the room that it has on the old server, if any, and adds the change to `mark`. A change on Eider
+    /// stays. The room keeps its imported members until the directory has answered.
+    async fn follow_room(
+        &self,
+        present: &GroupInfo,
+        room: Option<&str>,
+        is_created: bool,
+        mark: &mut ImportGroupMark,
+    ) -> Result<(), Failure> {
+        let wanted = room.map(room_entry);
+        let current = present.room.as_deref().map(room_entry);
+        let entries = current.iter().chain(&wanted).cloned().collect();
+        let marked = self.marked(&mark.host, &mark.name, entries).await?;
+        let warn = |reason: &str| {
+            if let Some(room) = room {
+                warn_of_room(&present.group, room, reason);
+            }
+        };
+
+        if current != wanted {
+            let is_removed =
+                !is_created && wanted.as_ref().is_some_and(|entry| marked.contains(entry));
+            if is_removed
+                || current
+                    .as_ref()
+                    .is_some_and(|entry| !marked.contains(entry))
+            {
+                warn("its room was changed on Eider");
+                return Ok(());
+            }
+            if room.is_some_and(|room| !self.rooms.borrow().contains(room)) {
+                warn("the room was not imported");
+                return Ok(());
+            }
+            let change = GroupSet {
+                room: room.map(str::to_owned),
+                no_room: room.is_none(),
+                ..GroupSet::of(present.group.clone())
+            };
+            match self.ask(&change).await {
+                Err(failure) if is_refusal(&failure) => {
+                    warn(&failure.what);
+                    return Ok(());
+                }
+                result => drop(result?),
+            }
+            mark.clear.extend(current);
+        }
+        mark.set.extend(wanted);
+        Ok(())
     }
 
     /// Sets the default policy of the group `name`, or of the host if that is empty, unless it was set on Eider.
