@@ -222,7 +222,7 @@ async fn a_second_pass_brings_only_what_changed() -> Result<()> {
         report.code == Some(1) && report.has("failure", "SCRAM-SHA-256"),
         "{report:?}"
     );
-    let report = import(&server, &old, &["--withdraw-mechanisms"])?;
+    let report = import(&server, &old, &["--withdraw-mechanisms", "--partial"])?;
     ensure!(
         report.code == Some(0) && report.counts("account") == [1, 0, 0],
         "{report:?}"

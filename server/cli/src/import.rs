@@ -50,6 +50,9 @@ pub struct Import {
     /// The paths have all of the old server's data: also remove earlier imports of the kinds that they lack altogether
     #[arg(long)]
     complete: bool,
+    /// The paths have only a part of the old server's data: keep the accounts and rooms of earlier imports that they lack
+    #[arg(long, conflicts_with = "complete")]
+    partial: bool,
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
@@ -195,6 +198,7 @@ struct Job<'a> {
 impl Job<'_> {
     async fn run(self, staging: &mut Staging, reading: Duration) -> Result<Removals, Failure> {
         checks::check(self, staging).await?;
+        absent::check(self, staging).await?;
         if self.import.dry_run {
             estimate::print(self, staging, reading)?;
             let mut removals = removals::predict(self, staging).await?;

@@ -117,7 +117,7 @@ fn tombstones_of_prosody_hold_names_and_end_what_an_earlier_pass_imported() -> R
 }
 
 #[test]
-fn accounts_and_rooms_that_are_merely_missing_are_named_until_they_are_ended() -> Result<()> {
+fn accounts_and_rooms_that_are_merely_missing_stop_a_pass_without_a_flag() -> Result<()> {
     let server = Server::plan(Kind::Eider, "")?;
     let with_room = |name| {
         let room = |key, json| row("conference.localhost", name, "config", key, json);
@@ -128,9 +128,16 @@ fn accounts_and_rooms_that_are_merely_missing_are_named_until_they_are_ended() -
     let second = with_room("anna");
     import(&server, &(with_room("bert") + &second), &[])?;
 
+    let report = import(&server, &(with_room("cleo") + &second), &[])?;
+    ensure!(
+        report.code == Some(1) && report.has("failure", "lacks 2 of the accounts"),
+        "{report:?}"
+    );
+    ensure!(server.json_rows(&["user", "list"])?.len() == 2);
+
     for (flags, is_named) in [
         (&["--dry-run"][..], true),
-        (&[], true),
+        (&["--partial"], true),
         (&["--complete"], false),
         (&[], false),
     ] {
@@ -139,6 +146,11 @@ fn accounts_and_rooms_that_are_merely_missing_are_named_until_they_are_ended() -
             let warning = format!("{address} is from an earlier import");
             ensure!(report.has("warning", &warning) == is_named, "{report:?}");
         }
+        let will_stop = report.has("warning", "so the import will stop; if they were deleted");
+        ensure!(
+            report.code == Some(0) && will_stop == flags.contains(&"--dry-run"),
+            "{report:?}"
+        );
         ensure!(!report.has("warning", "anna@"), "{report:?}");
     }
     Ok(())

@@ -124,7 +124,7 @@ async fn rooms_can_come_before_their_members_whose_names_nobody_can_take() -> Re
     // A ban reserves no name.
     ensure!(invite(&server, "eve").await?);
 
-    import(&server, &account("anna", "localhost"), &[])?;
+    import(&server, &account("anna", "localhost"), &["--partial"])?;
     run(&server, "user passwd anna@localhost", PASSWORD).await?;
     ensure!(anna_reads(&server).await?);
 

@@ -1,6 +1,6 @@
 //! Ends the memberships, accounts and rooms that an earlier pass has imported, and that have since ended on the old server. A dry
-//! run only lists them. Without `--complete`, the accounts and rooms that are merely missing stay, and are named, because they may
-//! be in another part of the old server's data.
+//! run only lists them. Accounts and rooms that are merely missing may be in another part of the old server's data, so they stop
+//! the import until `--complete` or `--partial` says which it is.
 //!
 //! Nothing is deleted with an account or a room, and a pass whose data has it again undoes the change.
 
@@ -9,7 +9,7 @@ use eider_admin::operations::import::{
     ImportBatch, ImportCompare, ImportGroupMark, ImportGroupMarked, ImportOwners, ImportedValue,
     member_entry,
 };
-use eider_admin::protocol::Failure;
+use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::clock;
 use eider_import::record::{Account, Room};
 use eider_import::staging::Staging;
@@ -31,6 +31,80 @@ const CLOSED: [(&str, &str); 7] = [
     ("x-muc#roomconfig_hidehistory", "1"),
     ("x-muc#roomconfig_retentiondays", "0"),
 ];
+
+/// Keeps a pass from leaving accounts and rooms usable that may have been deleted on the old server.
+///
+/// # Errors
+/// If the data lacks some of an earlier pass, and neither `--complete` nor `--partial` is given. A dry run only warns.
+pub async fn check(job: Job<'_>, staging: &Staging) -> Result<(), Failure> {
+    if job.import.complete || job.import.partial {
+        return Ok(());
+    }
+    let mut missing = Vec::new();
+    for (domain, is_room) in staging.domains()? {
+        for owner in imported(job, &domain, is_room).await? {
+            if is_merely_missing(job, staging, &owner).await? {
+                missing.push(owner);
+            }
+        }
+    }
+    let Some(first) = missing.first() else {
+        return Ok(());
+    };
+
+    let what = format!(
+        "this data lacks {} of the accounts and rooms of earlier imports, for example {}",
+        missing.len(),
+        address(first)
+    );
+    let advice = "if they were deleted on the old server, add --complete to disable or close them; \
+                  if this is only a part of its data, add --partial";
+    if job.import.dry_run {
+        warn(
+            job.global,
+            &format!("{what}, so the import will stop; {advice}"),
+        );
+        return Ok(());
+    }
+    let hint = format!("{advice}; --dry-run lists them; nothing was imported");
+    Err(Failure::new(FailureKind::Failed, what).hint(hint))
+}
+
+/// The enabled accounts or the rooms of a domain that earlier passes have imported.
+pub async fn imported(job: Job<'_>, domain: &str, is_room: bool) -> Result<Vec<Owner>, Failure> {
+    let mut owners = Vec::new();
+    if matches!(job.target, Target::New) {
+        return Ok(owners);
+    }
+    let mut request = ImportOwners {
+        domain: domain.to_owned(),
+        is_room,
+        after: None,
+    };
+    loop {
+        let page = job.ask(&request).await?;
+        owners.extend(page.names.into_iter().map(|name| Owner {
+            host: domain.to_owned(),
+            name,
+            is_room,
+        }));
+        if page.next.is_none() {
+            return Ok(owners);
+        }
+        request.after = page.next;
+    }
+}
+
+/// Whether an account or a room is still usable, and only `--complete` would end it.
+async fn is_merely_missing(
+    job: Job<'_>,
+    staging: &Staging,
+    owner: &Owner,
+) -> Result<bool, Failure> {
+    Ok(staging.is_gone(owner, true)?
+        && !staging.is_gone(owner, false)?
+        && (!owner.is_room || has_members(job, owner).await?))
+}
 
 pub async fn end(job: Job<'_>, staging: &Staging, removals: &mut Removals) -> Result<(), Failure> {
     if matches!(job.target, Target::New) {
@@ -142,38 +216,20 @@ async fn end_owners(
     is_room: bool,
     removals: &mut Removals,
 ) -> Result<(), Failure> {
-    let mut request = ImportOwners {
-        domain: domain.to_owned(),
-        is_room,
-        after: None,
-    };
-    loop {
-        let page = job.ask(&request).await?;
-        for name in page.names {
-            let owner = Owner {
-                host: domain.to_owned(),
-                name,
-                is_room,
-            };
-            if !staging.is_gone(&owner, job.import.complete)? {
-                if staging.is_gone(&owner, true)? && (!is_room || has_members(job, &owner).await?) {
-                    removals.list_missing(job.global, &owner);
-                }
-                continue;
+    for owner in imported(job, domain, is_room).await? {
+        if !staging.is_gone(&owner, job.import.complete)? {
+            if is_merely_missing(job, staging, &owner).await? {
+                removals.list_missing(job.global, &owner);
             }
-            if is_room && close_room(job, &owner).await? {
-                let label = "access to the room, which is closed".to_owned();
-                count(job, removals, &owner, Kind::Room, label);
-            } else if !is_room && disable_account(job, &owner).await? {
-                let label = "access to the account, which is disabled".to_owned();
-                count(job, removals, &owner, Kind::Account, label);
-            }
+        } else if is_room && close_room(job, &owner).await? {
+            let label = "access to the room, which is closed".to_owned();
+            count(job, removals, &owner, Kind::Room, label);
+        } else if !is_room && disable_account(job, &owner).await? {
+            let label = "access to the account, which is disabled".to_owned();
+            count(job, removals, &owner, Kind::Account, label);
         }
-        if page.next.is_none() {
-            return Ok(());
-        }
-        request.after = page.next;
     }
+    Ok(())
 }
 
 fn batch_with(owner: &Owner, record: Record) -> ImportBatch {

@@ -3,15 +3,14 @@
 use std::collections::HashSet;
 
 use clap::ValueEnum;
-use eider_admin::operations::import::ImportOwners;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_config::Host;
 use eider_import::Owner;
 use eider_import::staging::Staging;
 use eider_s2s::rules;
 
-use super::Job;
 use super::report::warn;
+use super::{Job, absent};
 
 /// Without `--json`, a message names at most this many rooms.
 const NAMED_ROOMS_MAX: usize = 20;
@@ -49,7 +48,8 @@ pub async fn check(
         }
         what.push_str("; only members will read the imported messages");
     } else if choice.is_none() && was_open != Some(true) {
-        let imported = imported_rooms(job, service).await?;
+        let imported = absent::imported(job, service, true).await?;
+        let imported: HashSet<String> = imported.into_iter().map(|room| room.name).collect();
         let mut new = rooms;
         new.retain(|name| !imported.contains(name));
         if !new.is_empty() {
@@ -75,28 +75,6 @@ fn describe(job: Job<'_>, service: &str, rooms: &[String]) -> String {
         format!("{first} and more (--json lists all)")
     };
     format!("users of any server will be able to join these rooms of {service}: {names}")
-}
-
-/// The names of the service's rooms that earlier passes have imported.
-async fn imported_rooms(job: Job<'_>, service: &str) -> Result<HashSet<String>, Failure> {
-    let mut names = HashSet::new();
-    let mut request = ImportOwners {
-        domain: service.to_owned(),
-        is_room: true,
-        after: None,
-    };
-    loop {
-        let page = match job.ask(&request).await {
-            // A dry run without a database.
-            Err(failure) if failure.kind == FailureKind::NotFound => return Ok(names),
-            result => result?,
-        };
-        names.extend(page.names);
-        if page.next.is_none() {
-            return Ok(names);
-        }
-        request.after = page.next;
-    }
 }
 
 fn refuse(job: Job<'_>, what: &str, was_closed: bool) -> Result<(), Failure> {
