@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
 use crate::commands::{refused, run};
+use crate::import_command::{document, user};
 
 const ROOM: &str = "警报@conference.localhost";
 const FIRST: &str = "first-value-0123456789abcdef0123456789";
@@ -402,9 +403,13 @@ async fn what_users_own_and_administrators_ended_stays_so() -> Result<()> {
 async fn whoever_takes_a_listed_name_gets_nothing() -> Result<()> {
     let server = Server::start(Kind::Eider, SERVER)?;
     register(&server, "carl", None).await?;
+    let old = server.directory.join("old.xml");
+    std::fs::write(&old, document(&[user("emil", &[], 0)]))?;
+    eider(&server, &format!("import {}", old.display())).await?;
     server.change_config(&format!(
         "accounts = [{{ name = 'bot@localhost', password = 'declared-one' }}, {{ name = 'carl@localhost', adopt = true }}]
-         rooms = [{{ name = '{ROOM}', owners = ['bot@localhost'], admins = ['boss@localhost', 'carl@localhost', 'dora@localhost'] }}]"
+         rooms = [{{ name = '{ROOM}', owners = ['bot@localhost'], admins = [
+             'boss@localhost', 'carl@localhost', 'dora@localhost', 'emil@localhost'] }}]"
     ))?;
     let admins = async || -> Result<Value> {
         eider(&server, "reload").await?;
@@ -424,7 +429,8 @@ async fn whoever_takes_a_listed_name_gets_nothing() -> Result<()> {
     assert_eq!(admins().await?, json!(["dora@localhost"]));
     let plan = eider(&server, "config plan").await?;
     assert!(
-        plan.contains("(self-registered): boss@localhost, carl@localhost"),
+        plan.contains("(self-registered): boss@localhost, carl@localhost")
+            && plan.contains("may be self-registered): emil@localhost"),
         "{plan}"
     );
     Ok(())

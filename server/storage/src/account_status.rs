@@ -82,7 +82,7 @@ pub enum NamedBy {
     Administrator,
     /// Its user, in a registration or with an invitation for any name. That is assumed of every account that is not trusted.
     User,
-    /// The account is older than these records.
+    /// The account is older than these records. Declarations also assume this of an imported one.
     Unknown,
 }
 

@@ -209,7 +209,7 @@ impl Planner<'_> {
                 ),
                 Refusal::SelfRegistered => ("self-registered", adopt.to_owned()),
                 Refusal::UnknownOrigin => (
-                    "older than version 0.7.0, and may be self-registered",
+                    "imported or older than version 0.7.0, and may be self-registered",
                     adopt.to_owned(),
                 ),
                 Refusal::Disabled => ("disabled", "run `eider user enable ADDRESS`".to_owned()),

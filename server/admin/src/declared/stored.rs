@@ -15,6 +15,7 @@ use super::passwords;
 use crate::erasure::lookup::ErasedAccounts;
 use crate::grant::hash;
 use crate::groups;
+use crate::migration::import::imported_accounts;
 use crate::operations::tokens::declared::record_key;
 use crate::protocol::Failure;
 
@@ -241,8 +242,11 @@ impl Stored {
         for (host, localparts) in by_host {
             for page in localparts.chunks(NAMES_PER_QUERY) {
                 let logins = storage.account_logins(host, page).await?;
-                let ids = Vec::from_iter(logins.iter().flatten().map(|login| login.id));
-                let recorded = storage.account_named_by(&ids).await?;
+                let mut existing = Vec::new();
+                for (localpart, login) in page.iter().zip(&logins) {
+                    existing.extend(login.as_ref().map(|login| (localpart.as_str(), login.id)));
+                }
+                let recorded = named_by(storage, host, &existing).await?;
                 for (localpart, login) in page.iter().zip(logins) {
                     let Some(login) = login else { continue };
                     let person = Person {
@@ -255,6 +259,22 @@ impl Stored {
         }
         Ok(())
     }
+}
+
+/// Who has chosen the names of these accounts of `host`. Anybody may have registered an imported one on the old server.
+async fn named_by(
+    storage: &dyn Storage,
+    host: &str,
+    accounts: &[(&str, AccountId)],
+) -> Result<BTreeMap<AccountId, NamedBy>, Failure> {
+    let ids = Vec::from_iter(accounts.iter().map(|(_, id)| *id));
+    let mut recorded = storage.account_named_by(&ids).await?;
+    for id in imported_accounts(storage, host, accounts).await? {
+        if recorded.get(&id) == Some(&NamedBy::Administrator) {
+            recorded.insert(id, NamedBy::Unknown);
+        }
+    }
+    Ok(recorded)
 }
 
 async fn is_unchanged(
@@ -288,7 +308,7 @@ async fn read_account(
             Holder::Nothing
         });
     };
-    let recorded = storage.account_named_by(&[found.id]).await?;
+    let recorded = named_by(storage, host, &[(localpart, found.id)]).await?;
     let mut stored = StoredAccount {
         named_by: recorded.get(&found.id).copied().unwrap_or(NamedBy::User),
         status: found.status,

@@ -36,6 +36,7 @@ pub use self::files::file;
 pub use self::held_names::held_names;
 pub use self::holders::note_hosts;
 use self::owner::Owner;
+pub(crate) use self::owner::imported_accounts;
 pub use self::owner::imported_owners;
 pub use self::removals::compare;
 pub(crate) use self::service::forget_service;

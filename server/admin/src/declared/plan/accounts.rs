@@ -63,7 +63,7 @@ impl Planner<'_> {
         if found.is_foreign(declared) {
             let what = match found.named_by {
                 NamedBy::Unknown => {
-                    "it is older than version 0.7.0, and a user may have registered it"
+                    "it was imported or is older than version 0.7.0, and a user may have registered it"
                 }
                 _ => "a user has registered this name, or has it from an account source",
             };

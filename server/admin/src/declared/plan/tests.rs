@@ -182,7 +182,7 @@ fn an_account_of_unknown_origin_gets_no_rank() {
     }
     let expected = [
         "change room R: member carl",
-        "! not added (older than version 0.7.0, and may be self-registered): bert",
+        "! not added (imported or older than version 0.7.0, and may be self-registered): bert",
     ];
     let text = room("owners = ['anna@']\nadmins = ['bert@']\nmembers = ['carl@']");
     assert_eq!(lines(&text, &stored), expected);

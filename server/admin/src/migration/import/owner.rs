@@ -72,6 +72,31 @@ pub(super) async fn name_mark(
     Ok(marks.pop().map(|mark| mark.digest))
 }
 
+/// Those of these accounts of `host` that an import has created or written to.
+pub(crate) async fn imported_accounts(
+    storage: &dyn Storage,
+    host: &str,
+    accounts: &[(&str, AccountId)],
+) -> Result<Vec<AccountId>, Error> {
+    let mut by_key = HashMap::new();
+    for &(localpart, id) in accounts {
+        if let Ok(jid) = BareJid::new(Some(localpart), host) {
+            by_key.insert(name_key(&jid), id);
+        }
+    }
+
+    let keys = Vec::from_iter(by_key.keys().cloned());
+    let mut imported = Vec::new();
+    for mark in storage.import_marks(NO_OWNER, &keys).await? {
+        if let Some(id) = by_key.remove(&mark.key)
+            && (mark.digest == CREATING || mark.digest == id.0.to_be_bytes())
+        {
+            imported.push(id);
+        }
+    }
+    Ok(imported)
+}
+
 /// Writes a name's mark. It is stored under `NO_OWNER` to outlast the account or room, and its pass (0) is not used.
 async fn mark_name(storage: &dyn Storage, jid: &BareJid, digest: &[u8]) -> Result<(), Error> {
     let mark = ImportMark {
