@@ -287,7 +287,6 @@ async fn a_restore_reuses_no_account_id_or_roster_version_and_enables_no_account
     let dump = server.directory.join("dump");
     database.dump("eider", &dump)?;
     let lost_version = add_contact(&mut anna, "lost@example.org").await?;
-    let mut carol = new_account("carol").await?;
     restore(&database, &dump)?;
 
     add_contact(&mut anna, "new@example.org").await?;
@@ -295,13 +294,23 @@ async fn a_restore_reuses_no_account_id_or_roster_version_and_enables_no_account
     let roster = anna.ask("get", "since", &since).await?.to_string();
     ensure!(roster.contains("new@example.org"), "not whole: {roster}");
 
-    let mut dave = new_account("dave").await?;
-    add_contact(&mut dave, "secret@example.org").await?;
-    let roster = carol
-        .ask("get", "g", "<query xmlns='jabber:iq:roster'/>")
-        .await?;
-    ensure!(!roster.to_string().contains("secret"), "{roster}");
+    let _carol = new_account("carol").await?;
+    let newest_id = || database.sql("eider", "SELECT max(id) FROM account");
+    let lost_id = newest_id()?;
+    let sql = "SELECT max(at) FROM revocation WHERE subject LIKE 'meta name_taken/%'";
+    let taken_at = database.sql("eider", sql)?;
+    until_written(&server.directory.join("data/revocations"), &taken_at, 1).await?;
+    // The earlier restore has given no access back, and lost no account.
+    ensure!(!server.log_of_run().contains("restarting"));
 
+    restore(&database, &dump)?;
+    until_written(&server.log_file(), "ready_ms", 2).await?;
+    let sessions = format!("{:?}", server.json_rows(&["session", "list"])?);
+    ensure!(!sessions.contains("carol"), "{sessions}");
+    new_account("dave").await?;
+    ensure!(newest_id()? != lost_id);
+
+    database.dump("eider", &dump)?;
     check_that_anna_stays_disabled(&server, &database, &dump).await
 }
 
@@ -316,19 +325,17 @@ async fn check_that_anna_stays_disabled(
     let sql = "SELECT disabled FROM account WHERE localpart = 'anna'";
     let disabled = database.sql("eider", sql)?;
     let entry = format!(r#""disabled":{disabled},"#);
-    until_written(&server.directory.join("data/revocations"), &entry).await?;
-    // The earlier restore has given no access back.
-    ensure!(!server.log_of_run().contains("restarting"));
+    until_written(&server.directory.join("data/revocations"), &entry, 1).await?;
 
     restore(database, dump)?;
-    until_written(&server.log_file(), "restarting, because").await?;
+    until_written(&server.log_file(), "restarting, because", 2).await?;
     ensure!(database.sql("eider", sql)? == disabled);
     Ok(())
 }
 
-async fn until_written(file: &std::path::Path, text: &str) -> Result<()> {
+async fn until_written(file: &std::path::Path, text: &str, count: usize) -> Result<()> {
     let began = Instant::now();
-    while !std::fs::read_to_string(file)?.contains(text) {
+    while std::fs::read_to_string(file)?.matches(text).count() < count {
         ensure!(began.elapsed() < TIMEOUT, "{file:?} lacks {text}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

@@ -3,7 +3,7 @@
 //!
 //! Each poll also asks for the *witness*, the revocation that was seen last. If the database has lost it, the file is applied
 //! before anything more is copied, because a later revocation would take the place of the lost one. If that takes access away,
-//! the server restarts, which ends the sessions and reloads the rooms that used it.
+//! or an account is lost, the server restarts, which ends the sessions and reloads the rooms that used it.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use eider_base::lifecycle::Lifecycle;
 use eider_config::{Config, ConfigWatch};
+use eider_core::account::changes::Mark;
 use eider_storage::{
     REVOCATION_OVERLAP, REVOCATION_POLL_INTERVAL, RevocationKind, RevocationPoll, Storage,
     Timestamp,
@@ -26,7 +27,7 @@ const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
 /// A member records this as a revocation to restart the others, whose witness it may have put back before they could miss it.
 /// Their polls then need no additional query. `meta` has no such key, so the file gets no line.
 const RESTART_KEY: &str = "restart_after_set_back";
-/// The kinds that sessions and loaded rooms depend on. Deletions of content and held names need no restart.
+/// The kinds that sessions and loaded rooms depend on. Deletions of content need no restart.
 const ACCESS_KINDS: [RevocationKind; 4] = [
     RevocationKind::Rights,
     RevocationKind::Memberships,
@@ -195,9 +196,14 @@ impl Loss {
         let entries = with_file(directory, Entries::read).await?;
         for history in entries.all.into_values() {
             let one = history.newest;
-            if missed::is_missing(&one, &times, loss.intact_until)
-                && ACCESS_KINDS.contains(&RevocationKind::of(&one.subject))
-                && !storage.revocation_effects(&one).await?.is_empty()
+            if !missed::is_missing(&one, &times, loss.intact_until) {
+                continue;
+            }
+
+            // A name is recorded when its account is created, so that account is lost too, and may have sessions.
+            if Mark::holds_name(&one)
+                || (ACCESS_KINDS.contains(&RevocationKind::of(&one.subject))
+                    && !storage.revocation_effects(&one).await?.is_empty())
             {
                 loss.gives_access = true;
                 break;
