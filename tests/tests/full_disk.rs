@@ -226,7 +226,9 @@ async fn backups_leave_room_for_messages_and_use_their_target() -> Result<()> {
         let target = server.directory.join(name);
         fs::create_dir(&target)?;
         eider(&server, &format!("backup {flags} {}", target.display())).await?;
-        ensure!(fs::read_dir(&target)?.count() == 1, "{name}");
+        let entries = fs::read_dir(&target)?.flatten();
+        let files = entries.filter(|entry| entry.path().is_file());
+        ensure!(files.count() == 1, "{name}");
     }
     Ok(())
 }

@@ -143,7 +143,7 @@ async fn back_up(global: &Global, backup: &Backup) -> Result<(), Failure> {
         &format!("{} {}", written.display(), summary.verdict()),
     );
     match schedule {
-        Some(schedule) => schedule.finish().await,
+        Some(schedule) => schedule.finish(global).await,
         None => Ok(()),
     }
 }

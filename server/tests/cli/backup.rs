@@ -244,6 +244,9 @@ fn only_the_newest_backups_are_kept() {
     for name in earlier {
         back_up(&dir, &directory.join(name), &[]);
     }
+    dir.json(&["user", "add", "bert@localhost"], "pencil\n");
+    dir.json(&["user", "erase", "bert@localhost"], "");
+    dir.json(&["user", "disable", "anna@localhost"], "");
     dir.json(&arguments, "");
     let (code, stderr) = dir.failure(&["restore", arguments[3]], "");
     let listed: Vec<_> = stderr
@@ -254,6 +257,19 @@ fn only_the_newest_backups_are_kept() {
     assert_eq!([listed[0], listed[2]], earlier[1..]);
     let newest = directory.join(listed[1]);
     TestDirectory::new("keep-target").json(&["restore", newest.to_str().unwrap()], "");
+
+    // After the loss of the data directory, an older backup gets what was erased and revoked before the newest.
+    let (target, older) = (TestDirectory::new("keep-older"), directory.join(listed[0]));
+    let restored = target.eider(&["restore", older.to_str().unwrap()], "");
+    let warnings = String::from_utf8(restored.stderr).unwrap();
+    assert!(restored.status.success(), "{warnings}");
+    assert!(
+        warnings.contains("anna@localhost was disabled"),
+        "{warnings}"
+    );
+    let erased =
+        |dir: &TestDirectory| std::fs::read(dir.path.join("data/erased-accounts")).unwrap();
+    assert_eq!(erased(&target), erased(&dir));
 }
 
 #[test]

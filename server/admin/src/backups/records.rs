@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use eider_config::{Config, ConfigWatch, Sources};
 use eider_storage::{Storage, identity};
-use eider_uploads::store::{Files, Keys};
+use eider_uploads::store::{Files, Keys, new_id};
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -86,11 +86,18 @@ impl Record {
         }
     }
 
-    async fn send(self, destination: &Store, database: &str, data: &Path) -> io::Result<()> {
-        let directory = data.join(format!("{TEMPORARY_PREFIX}records"));
+    /// Merges the copy in `data` into the destination's, in the temporary `directory`.
+    async fn send(
+        self,
+        destination: &Store,
+        database: &str,
+        data: &Path,
+        directory: PathBuf,
+    ) -> Result<(), Failure> {
         let _ = tokio::fs::remove_dir_all(&directory).await;
-        tokio::fs::create_dir(&directory).await?;
+        let key = format!("{database}/{}", self.name());
         let sent = async {
+            tokio::fs::create_dir(&directory).await?;
             let always = Downtime::default();
             if let Some(lines @ 1..) = self
                 .fetch(destination, database, &directory, &always)
@@ -105,12 +112,11 @@ impl Record {
                 let directory = directory.clone();
                 blocking(move || revocations::compact(&directory)).await?;
             }
-            let key = format!("{database}/{}", self.name());
             destination.put(&key, &directory.join(self.name())).await
         };
         let sent = sent.await;
         let _ = tokio::fs::remove_dir_all(&directory).await;
-        sent
+        sent.map_err(cannot(format_args!("update {key} in {destination}")))
     }
 
     /// Sends the record unless this process has sent it as it is. Returns the size of what was sent.
@@ -142,12 +148,9 @@ impl Record {
             ));
         }
         let database = identity::id(source.storage).await?;
-        let outcome = self.send(&destination, &database, &config.data_directory);
-        let outcome = outcome.await;
-        outcome.map_err(cannot(format_args!(
-            "update {database}/{} in {destination}",
-            self.name()
-        )))?;
+        let data = &config.data_directory;
+        let temporary = data.join(format!("{TEMPORARY_PREFIX}records"));
+        self.send(&destination, &database, data, temporary).await?;
         sent.insert(self, current);
         Ok(version.0)
     }
@@ -157,6 +160,22 @@ impl Record {
 pub(super) async fn send_all(source: &Source<'_>) -> Result<(), Failure> {
     SENT.lock().await.clear();
     send_changed(source).await
+}
+
+/// Merges the records in the data directory `data` into those beside the backups of `eider backup --keep`.
+///
+/// # Errors
+/// If a file cannot be read or written.
+pub async fn send_to_job(directory: &Path, database: &str, data: &Path) -> Result<(), Failure> {
+    let destination = Store::Directory(directory.to_owned());
+    for record in RECORDS {
+        if data.join(record.name()).exists() {
+            // The jobs of several members may share the directory.
+            let temporary = directory.join(format!("{TEMPORARY_PREFIX}{}", new_id()));
+            record.send(&destination, database, data, temporary).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn send_changed(source: &Source<'_>) -> Result<(), Failure> {

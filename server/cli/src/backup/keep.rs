@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use eider_admin::backups::catalog;
 use eider_admin::backups::rotation::Rotation;
 use eider_admin::backups::store::Store;
-use eider_admin::operations::integrity::{BackupConditions, BackupReport};
+use eider_admin::backups::{catalog, records};
+use eider_admin::operations::integrity::{BackupConditions, BackupReport, directory_id};
 use eider_admin::protocol::{Failure, Tables};
 
 use super::cannot_write;
@@ -22,6 +22,8 @@ pub struct Schedule {
     /// The name of the new backup.
     name: String,
     keep: usize,
+    /// The database's id, if it is known.
+    database: Option<String>,
 }
 
 impl Schedule {
@@ -42,6 +44,7 @@ impl Schedule {
             directory: directory.to_owned(),
             name: name.to_owned(),
             keep,
+            database: conditions.and_then(|known| known.owners.first().cloned()),
         })
     }
 
@@ -55,8 +58,22 @@ impl Schedule {
         Ok(marked)
     }
 
-    pub async fn finish(self) -> Result<(), Failure> {
-        self.rotation.finish(self.keep).await
+    /// Unless the new backup is doubtful, deletes the oldest, and updates the directory's erased accounts and revocations.
+    pub async fn finish(self, global: &Global) -> Result<(), Failure> {
+        self.rotation.finish(self.keep).await?;
+
+        // The server keeps those of its own destination up to date, and a second writer could undo its change.
+        let config = global.load_without_secrets().ok();
+        let destination = config.and_then(|config| config.backup.directory);
+        if destination.is_some_and(|path| directory_id(&path) == directory_id(&self.directory)) {
+            return Ok(());
+        }
+        match (self.database, global.sources().data_directory()) {
+            (Some(database), Some(data)) => {
+                records::send_to_job(&self.directory, &database, &data).await
+            }
+            _ => Ok(()),
+        }
     }
 }
 
