@@ -178,6 +178,8 @@ pub struct Room {
     pub shows_addresses: bool,
     /// Whether it has stopped being members-only, or lost its password, while it had members.
     pub was_opened: bool,
+    /// Whether a barrier was lifted or `whois` has changed, so that some of its messages may not be repeated.
+    pub has_protected_past: bool,
     /// When `openhistory` was set, as it is in the groups of `/chat`.
     pub opens_history_since: Option<ValueId>,
     pub link: Option<RoomLink>,

@@ -117,6 +117,7 @@ impl Room {
 impl Model {
     /// Records that a room has lifted a barrier.
     pub fn lift(&mut self, room: RoomId, barrier: Barrier) {
+        self.rooms[room].has_protected_past = true;
         let messages = self.messages.values_mut();
         for message in messages.filter(|message| message.to == Address::Room(room)) {
             message.past.lifted.insert(barrier);

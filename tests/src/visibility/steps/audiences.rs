@@ -130,6 +130,7 @@ async fn join_and_hide_addresses(
 
     life.narrate("$admin sets whois=moderators in $room, and $who asks for the pseudonym again");
     life.model.rooms[id].shows_addresses = false;
+    life.model.rooms[id].has_protected_past = true;
     let fields = json!({ "room": jid, "fields": [["whois", "moderators"]] });
     let command = format!("room set {jid} whois=moderators");
     life.administer("room-set", fields, &command).await?;

@@ -56,10 +56,12 @@ async fn transmit(life: &mut Life<'_>, to: Address, body: &str, xml: &str) -> Re
             ("message type='groupchat'", life.model.may_retract(who, id))
         }
         // The room refuses the correction of a message that it hides from somebody, or that is from before a change of `whois`.
-        Address::Room(id) if xml.starts_with("<replace ") => (
-            "message type='groupchat'",
-            May & life.model.may_write(who, id),
-        ),
+        Address::Room(id) if xml.starts_with("<replace ") => {
+            let room = &life.model.rooms[id];
+            let is_repeatable = May | !(room.hides_history || room.has_protected_past);
+            let verdict = is_repeatable & life.model.may_write(who, id);
+            ("message type='groupchat'", verdict)
+        }
         Address::Room(id) => ("message type='groupchat'", life.model.may_write(who, id)),
     };
     let is_accepted = if is_client {
