@@ -271,7 +271,8 @@ export interface SendOptions {
     mayBeUnencrypted?: boolean;
     /**
      * Sends a photo or a video unchanged. By default, it loses the metadata that can tell where it was taken, and a video that
-     * cannot be cleaned fails with `cannot-remove-location`. So does a document in which a location is found.
+     * cannot be cleaned fails with `cannot-remove-location`. So does a document in which a location is found, and an archive
+     * that may contain photos or videos.
      */
     keepsMetadata?: boolean;
 }
@@ -342,9 +343,12 @@ export interface Conversation {
      * her forwards have copied that file. If one has failed, only the file stays, until that forward is sent or discarded.
      */
     retract(message: Message): Promise<void>;
-    /** Queues a message that has an `error` again, or its failed changes. */
-    retry(message: Message): Promise<void>;
-    /** Removes a message or its changes from the outbox. Returns false if it is too late for that. */
+    /** Queues a message that has an `error` again, or its failed changes. `keepsMetadata` overrides `cannot-remove-location`. */
+    retry(message: Message, options?: Pick<SendOptions, 'keepsMetadata'>): Promise<void>;
+    /**
+     * Removes a message or its changes from the outbox. Returns false if it is too late for that. A message that has failed
+     * after the server had stored it is retracted.
+     */
     discard(message: Message): Promise<boolean>;
 
     /**

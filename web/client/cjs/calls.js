@@ -2170,6 +2170,11 @@ var Calls = class {
     this.#attached = { ...parts, tools, callers, inbox, messages: new Messages(session) };
     session.handlers.set(import_chunk_NN3KIIYZ.JINGLE, (request, connection) => this.#answer(request, connection));
     session.savers.push(async () => this.#apply({ type: "leave" }));
+    contacts.renamed.on((addresses) => {
+      const { callPeer } = session.strangers;
+      if (!this.#ongoing && addresses.includes(callPeer) && !contacts.has(callPeer))
+        session.strangers.callPeer = "";
+    });
     contacts.blocked.subscribe(() => {
       const call = this.#ongoing;
       if (call && contacts.isBlocked(call.device ?? call.peer))

@@ -8,10 +8,7 @@ export function omemo(options?: OmemoOptions): Omemo;
 export interface OmemoOptions {
     /** Removes this device's keys from the server, and encrypts nothing. Earlier messages remain readable. */
     isOff?: boolean;
-    /**
-     * For an app that asks its user about devices. A message then fails with `missing-keys` while one of its readers has a
-     * waiting device, instead of leaving that out. And a history waits until she has chosen to trust its sender.
-     */
+    /** For an app that asks its user about devices. A history then waits until she has chosen to trust its sender. */
     asksUser?: boolean;
 }
 
@@ -43,7 +40,7 @@ export interface Omemo extends Encryption {
     withoutKeys(conversation: string): Promise<string[]>;
     /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
     missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
-    /** The same, and the devices of all readers that are waiting, including the user's own. */
+    /** The same, and the waiting devices of all readers, including the user's own. They make a message fail in the same way. */
     checkKeys(conversation: string): Promise<{
         missing: { address: string; isUnreachable: boolean }[];
         waiting: (Device & { person: string })[];

@@ -3751,7 +3751,7 @@ var Sender = class {
   }
   /** @param {Connection} connection @param {Entry} entry @param {boolean} isGroup */
   async encrypt(connection, entry, isGroup) {
-    const { vault, session, tools, picomemo } = this.#base;
+    const { vault, session, groups, tools, picomemo } = this.#base;
     if (entry.retracts) return void 0;
     if (entry.reactions && (entry.mayBeUnencrypted || entry.reactions.emojis.length === 0))
       return void 0;
@@ -3762,7 +3762,9 @@ var Sender = class {
     }
     if (entry.reactions || entry.elements?.length)
       throw this.#refusal("OMEMO cannot encrypt reactions or elements.");
-    const plain = (0, import_chunk_LDSE47Y2.compose)(entry, isGroup);
+    const hidesHistory = groups.find(entry.to)?.info?.hidesHistory;
+    const reply = entry.reply && hidesHistory ? { ...entry.reply, text: "" } : entry.reply;
+    const plain = (0, import_chunk_LDSE47Y2.compose)({ ...entry, reply }, isGroup);
     const { key, iv, payload } = await encryptText(plain.getChildText("body") ?? "");
     const published = await this.#lookUp(connection, entry.to);
     const envelope = await vault.locked(async (own) => {
@@ -3774,7 +3776,7 @@ var Sender = class {
           "missing-keys",
           `There are no trusted keys for ${missing.join(", ")}.`
         );
-      const [waiting] = this.#base.asksUser ? waitingDevices(readers) : [];
+      const waiting = waitingDevices(readers).find(({ person }) => !leftOut.includes(person));
       if (waiting)
         throw new tools.ChatError(
           "missing-keys",

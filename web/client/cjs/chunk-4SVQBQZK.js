@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_E7OZJDIS_exports = {};
-__export(chunk_E7OZJDIS_exports, {
+var chunk_4SVQBQZK_exports = {};
+__export(chunk_4SVQBQZK_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_E7OZJDIS_exports);
+module.exports = __toCommonJS(chunk_4SVQBQZK_exports);
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -149,7 +149,8 @@ function foldEach(records, hasOlder) {
   }
   for (const { own, record } of errors) {
     const isForOriginal = own.record.ids.id === record.target;
-    if (confirmed.has(record.target) || isForOriginal && own.state !== "sent") continue;
+    const isSettled = isForOriginal && (own.retracted || own.state !== "sent");
+    if (confirmed.has(record.target) || isSettled) continue;
     own.error = record.error;
     if (isForOriginal) own.state = "failed";
   }
@@ -1434,20 +1435,27 @@ var Conversation = class {
       deletes: file && [file, ...moreFiles].flatMap(({ url }) => url ?? [])
     });
   }
-  /** @param {api.Message} message */
-  async retry(message) {
+  /** @param {api.Message} message @param {Pick<api.SendOptions, 'keepsMetadata'>} options */
+  async retry(message, options = {}) {
     const { key, state, ids, text } = message;
     if (state === "failed" && ids.stanza) {
       const edits = this.#parts.outbox.entries.get().filter((entry) => entry.replaces && entry.changes === key);
       await this.#parts.outbox.discard(this.address, key);
-      await this.#queue(withText(message, edits.at(-1)?.text ?? text));
+      const payload = withText(message, edits.at(-1)?.text ?? text);
+      await this.#queue(
+        (0, import_chunk_LDSE47Y2.isEncryptedUrl)(payload.url) ? { ...payload, uri: payload.url, url: void 0, keepsMetadata: true } : payload
+      );
     } else {
-      await this.#parts.outbox.retry(this.address, key);
+      await this.#parts.outbox.retry(this.address, key, options.keepsMetadata);
     }
   }
   /** @param {api.Message} message */
-  discard(message) {
-    return this.#inTurn(() => this.#parts.outbox.discard(this.address, message.key));
+  async discard(message) {
+    const { key, state, ids } = message;
+    const isRemoved = await this.#inTurn(() => this.#parts.outbox.discard(this.address, key));
+    if (state !== "failed" || !ids.stanza) return isRemoved;
+    await this.retract(message);
+    return true;
   }
   /** @param {api.Message} given @param {{includesUnreadable?: boolean, isPrivate?: boolean}} options */
   markRead(given, { includesUnreadable, isPrivate } = {}) {
@@ -5122,9 +5130,7 @@ function checkOptions(options) {
   return { ...options, address };
 }
 var uploadsAside = (entry) => Boolean(entry.mayBeOvertaken && entry.file && !entry.url);
-var forwardsOf = (all, urls) => all.filter(
-  ({ isForwarded, uri, url = uri }) => isForwarded && uri && url === uri && urls.includes(uri)
-);
+var forwardsOf = (all, urls) => all.filter(({ uri, url = uri }) => uri && url === uri && urls.includes(uri));
 var isBeingCopied = (all, urls) => forwardsOf(all, urls).some(({ failure }) => !failure);
 function waitingIn(all, address) {
   const waitsForCopy = ({ deletes, attempt }) => deletes && !attempt && isBeingCopied(all, deletes);
@@ -5293,15 +5299,6 @@ async function videoWithoutMetadata(file, name = file.name ?? "") {
   if (blanks.length > PARTS_MAX) throw new Error("The video has too many parts.");
   return blanks.length > 0 ? overwrite(file, blanks) : file;
 }
-var CHUNK_BYTES = 4e6;
-var OVERLAP_BYTES = 100;
-async function statesLocation(blob) {
-  for (let start = 0; start < blob.size; start += CHUNK_BYTES) {
-    const text = await textAt(blob, start, start + CHUNK_BYTES + OVERLAP_BYTES);
-    if (namesLocation(text)) return true;
-  }
-  return false;
-}
 var PHOTO = /^image\/|\.(arw|avif|cr[23]|dng|hei[cf]|jfif|jpe?g|jxl|nef|orf|png|raf|rw2|tiff?|webp)$/i;
 var isPhoto = (file) => PHOTO.test(file?.type ?? "") || PHOTO.test(file?.name ?? "");
 var bytesOf = async (blob) => new Uint8Array(await new Response(blob).arrayBuffer());
@@ -5320,6 +5317,36 @@ async function withoutLocation(body, file) {
     if (!file || !isVideo(file)) return body;
     throw cannotRemove("video");
   }
+}
+var ARCHIVE = /\.(7z|rar|tar\.\w+|tgz)$/i;
+var ZIP_ENTRY = /PK\x01\x02[^]{24}([^]{2})[^]{16}/g;
+var HARMLESS_ENTRY = /\.png$|^docProps\/thumbnail\./i;
+var CHUNK_BYTES = 4e6;
+var OVERLAP_BYTES = 100;
+async function statesLocation(blob) {
+  for (let start = 0; start < blob.size; start += CHUNK_BYTES) {
+    const text = await textAt(blob, start, start + CHUNK_BYTES + OVERLAP_BYTES);
+    if (namesLocation(text)) return true;
+  }
+  return false;
+}
+function isSuspicious(path) {
+  if (HARMLESS_ENTRY.test(path)) return false;
+  const name = path.slice(path.lastIndexOf("/") + 1);
+  return isPhoto({ name }) || isVideo({ name }) || ARCHIVE.test(name) || /\.zip$/i.test(name);
+}
+async function mayContainPhotos(body, name = body.name ?? "") {
+  if (ARCHIVE.test(name)) return true;
+  const read = async (start, end) => (0, import_chunk_LDSE47Y2.binary)("size" in body ? await bytesOf(body.slice(start, end)) : body.subarray(start, end));
+  if (await read(0, 2) !== "PK") return false;
+  const size = "size" in body ? body.size : body.length;
+  const list = await read(Math.max(0, size - CHUNK_BYTES));
+  return [...list.matchAll(ZIP_ENTRY)].some(({ 0: header, 1: length, index }) => {
+    const start = index + header.length;
+    return isSuspicious(
+      list.slice(start, start + length.charCodeAt(0) + 256 * length.charCodeAt(1))
+    );
+  });
 }
 var HEADERS = ["authorization", "cookie", "expires"];
 var STALL_MS = 6e4;
@@ -5343,7 +5370,7 @@ async function upload(session, connection, outbox, entry) {
   }
   beat();
   try {
-    const original = await (entry.isForwarded ? copyOf(session, connection, entry) : bodyOf(session, entry));
+    const original = await (entry.isForwarded || (0, import_chunk_LDSE47Y2.isEncryptedUrl)(entry.uri) ? copyOf(session, connection, entry) : bodyOf(session, entry));
     const body = original && !entry.keepsMetadata ? await cleaned(original, entry) : original;
     const uploaded = body ? await transfer(session, connection, outbox, entry, body, beat) : { url: entry.uri };
     await outbox.change(entry, uploaded);
@@ -5355,7 +5382,8 @@ async function cleaned(original, { file, isForwarded }) {
   const body = await withoutLocation(original, file);
   if (isForwarded) return body;
   const search = async () => statesLocation(new Blob([body]));
-  if (await search().catch(() => false)) throw cannotRemove("file");
+  if (await mayContainPhotos(body, file?.name) || await search().catch(() => false))
+    throw cannotRemove("file");
   return body;
 }
 async function transfer(session, connection, outbox, entry, plain, onProgress) {
@@ -5456,9 +5484,9 @@ async function deleteFiles({ services }, connection, urls) {
   }
   return left;
 }
-async function copyOf(session, connection, { uri = "", isEncrypted, file: info }) {
+async function copyOf(session, connection, { uri = "", isEncrypted, isForwarded, file: info }) {
   const url = (0, import_chunk_LDSE47Y2.webUrlOf)(uri);
-  const needsCopy = (0, import_chunk_LDSE47Y2.isEncryptedUrl)(uri) && !isEncrypted;
+  const needsCopy = (0, import_chunk_LDSE47Y2.isEncryptedUrl)(uri) && !(isEncrypted && isForwarded);
   const file = needsCopy || isOnOwnServer(session, url) ? await download(session, connection, url) : void 0;
   if (needsCopy && !file)
     throw new import_chunk_NN3KIIYZ.ChatError("download-failed", "The file cannot be downloaded.");
@@ -6057,8 +6085,9 @@ var Outbox = class {
    * Moves a message's failed entries to the end of the queue.
    * @param {string} to
    * @param {string} key
+   * @param {boolean} [keepsMetadata]
    */
-  async retry(to, key) {
+  async retry(to, key, keepsMetadata) {
     await this.entries.update((entries) => {
       const captionOf = entries.find((entry) => shownAt(entry) === key)?.captionOf;
       const file = entries.find(({ id }) => id === captionOf);
@@ -6069,6 +6098,7 @@ var Outbox = class {
         ...entry,
         failure: void 0,
         attempt: void 0,
+        keepsMetadata: keepsMetadata || entry.keepsMetadata,
         tab: this.#storage.tab
       }));
       return [...entries.filter((entry) => !failed.includes(entry)), ...again];
@@ -6473,7 +6503,7 @@ var Strangers = class {
     for (const { on } of [this.changed, groups.membersChanged]) {
       on(() => {
         for (const address of this.#unasked)
-          if (this.isKnown(address)) profiles.changed.emit(address);
+          if (this.#isKnown(address)) profiles.changed.emit(address);
       });
     }
   }
@@ -6482,17 +6512,8 @@ var Strangers = class {
    * @param {string} address
    */
   isAccepted(address) {
-    const { session, contacts, groups } = this.#parts;
-    const group = groups.find(address);
-    if (!group) {
-      const {
-        subscription = "none",
-        ask,
-        approved
-      } = contacts.items.get(address)?.attrs ?? {};
-      const isContact = subscription !== "none" || ask === "subscribe" || (0, import_chunk_LDSE47Y2.isTrue)(approved);
-      return isContact || address === session.account || this.written.has(address);
-    }
+    const group = this.#parts.groups.find(address);
+    if (!group) return this.#isContact(address) || this.written.has(address);
     const isImposed = group.membership === "subscriber" && !(group.bookmark && group.isLocal) && (!group.isListed || group.isAddedByUser);
     return group.takesPart && (!isImposed || this.written.has(address));
   }
@@ -6503,24 +6524,39 @@ var Strangers = class {
     if (isSearchable && !this.isAccepted(address)) await this.#search(address);
     return this.isAccepted(address);
   }
-  /** Whether somebody is accepted, or sees the session anyway, as its server or in a call or group. @param {string} full */
-  isKnown(full) {
+  /**
+   * Whether somebody is a contact, or sees the session anyway, as its server or in a call or group. It is not enough that the
+   * user has written to him, because a removed contact could then poll her presence.
+   * @param {string} full
+   */
+  getsAnswers(full) {
     const { session, groups } = this.#parts;
     const address = (0, import_chunk_LDSE47Y2.bare)(full);
     const own = [(0, import_chunk_LDSE47Y2.domainOf)(session.account), ...Object.values(session.services ?? {})];
     const isShared = (group) => group.isJoined && (group.address === address || group.showsAddresses && [...group.occupants.values()].some((one) => one.address === address));
-    return [...own, this.callPeer].includes(address) || this.isAccepted(address) || groups.all().some(isShared);
+    return [...own, this.callPeer].includes(address) || (groups.find(address) ? this.isAccepted(address) : this.#isContact(address)) || groups.all().some(isShared);
+  }
+  /** @param {string} full */
+  #isKnown(full) {
+    return this.getsAnswers(full) || this.isAccepted((0, import_chunk_LDSE47Y2.bare)(full));
   }
   /** The same, once the contacts are loaded and the archive is searched. @param {string} full */
-  async isKnownByNow(full) {
+  async #isKnownByNow(full) {
     await this.#parts.session.connected();
-    return this.isKnown(full) || this.isAcceptedByNow((0, import_chunk_LDSE47Y2.bare)(full));
+    return this.#isKnown(full) || this.isAcceptedByNow((0, import_chunk_LDSE47Y2.bare)(full));
+  }
+  /** Somebody whom the user has added counts until he refuses, and so does she herself. @param {string} address */
+  #isContact(address) {
+    const { session, contacts } = this.#parts;
+    const { subscription = "none", ask, approved } = contacts.items.get(address)?.attrs ?? {};
+    const isAdded = subscription !== "none" || ask === "subscribe" || (0, import_chunk_LDSE47Y2.isTrue)(approved);
+    return isAdded || address === session.account;
   }
   /** Whether a profile may be requested. If not, `profiles.changed` reports when it may. @param {string} address */
   async mayAsk(address) {
     const { session, contacts, groups, names } = this.#parts;
     const isLocal = groups.find(address)?.isLocal || (0, import_chunk_LDSE47Y2.domainOf)(address) === (0, import_chunk_LDSE47Y2.domainOf)(session.account);
-    const mayAsk = isLocal && address === (0, import_chunk_LDSE47Y2.bare)(address) || await this.isKnownByNow(address) || !contacts.has(address) && (await names.read([address])).has(address) || this.isKnown(address);
+    const mayAsk = isLocal && address === (0, import_chunk_LDSE47Y2.bare)(address) || await this.#isKnownByNow(address) || !contacts.has(address) && (await names.read([address])).has(address) || this.#isKnown(address);
     if (!mayAsk) this.#unasked.add(address);
     return mayAsk;
   }
@@ -7368,20 +7404,20 @@ var Session = class {
     await this.storage.device.update((device) => device && { ...device, services });
   }
   /**
-   * A stranger gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3).
+   * A non-contact gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3).
    * @param {Element} request
    * @param {Connection} connection
    */
   async #answer(request, connection) {
     const { from = this.account } = request.attrs;
-    let isKnown = this.strangers.isKnown(from);
-    if (!isKnown && this.#undecided < UNDECIDED_MAX) {
+    if (!this.strangers.getsAnswers(from) && this.#undecided < UNDECIDED_MAX) {
       this.#undecided++;
-      isKnown = await this.strangers.isKnownByNow(from).catch(() => false);
+      await this.connected().catch(() => {
+      });
       this.#undecided--;
     }
     const handler = this.handlers.get(request.getChildElements()[0]?.getNS());
-    if (!isKnown) connection.send((0, import_chunk_IQNVZRS3.refusalOf)(request));
+    if (!this.strangers.getsAnswers(from)) connection.send((0, import_chunk_IQNVZRS3.refusalOf)(request));
     else if (handler) handler(request, connection);
     else connection.send((0, import_chunk_IQNVZRS3.answerTo)(request, this.account, this.features));
   }
