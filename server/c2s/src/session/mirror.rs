@@ -69,6 +69,8 @@ impl Session {
         let Some((orphaned, account)) = self.orphaned.take().zip(self.account()) else {
             return;
         };
+        // The mirror has `reachable_count`, which no longer holds.
+        self.handle.changed();
         let parts = &self.parts;
         let now = eider_base::clock::timestamp();
 
@@ -226,6 +228,7 @@ impl Session {
         if is_whole || version != last.version {
             let mut saved = Saved::of(handle, sm, self.identity.mechanism.as_str());
             saved.has_missed = self.orphaned.is_some_and(|orphaned| orphaned.has_missed);
+            saved.reachable_count = self.orphaned.and(self.reachable_count);
             // If the session is holding stanzas that a failover would lose, the mirror gets a gap. It keeps the client from
             // resuming from this mirror without noticing the loss.
             saved.add_gap(self.gaps.is_mirror_incomplete.then_some(Gap::State));
