@@ -298,7 +298,7 @@ async fn run_standalone(setup: Setup) -> Result<(), Error> {
 /// two have copies in the data directory, so that the access which a restored backup brings back ends before anybody can log in.
 pub(crate) async fn follow_hosts(setup: &Setup, storage: &Arc<dyn Storage>) -> Result<(), Error> {
     let config = setup.reloader.current();
-    let catching_up = backups::catch_up::at_start(storage, &config, &setup.lifecycle);
+    let catching_up = backups::catch_up::at_start(&**storage, &config, &setup.lifecycle);
     lifecycle::with_extended_timeout(catching_up).await;
     // This comes first, because it can take administrators out of the stored hosts.
     lifecycle::with_extended_timeout(revocations::apply_at_start(&**storage, &config)).await?;

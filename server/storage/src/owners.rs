@@ -122,7 +122,6 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("backup_holder_place"),
     MetaKey::of_server("backup_holder_time"),
     MetaKey::of_server("backup_revocations_known_until"),
-    MetaKey::of_server("backup_revocations_missed"),
     MetaKey::of_server("backup_written"),
     MetaKey::of_server("ban_list "),
     MetaKey::of_server("captcha_key"),

@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use eider_base::lifecycle::Lifecycle;
-use eider_base::{random, tasks};
 use eider_config::{Config, Sources};
 use eider_storage::{Error, Storage, Timestamp, identity};
 use futures_util::future::BoxFuture;
@@ -28,8 +27,6 @@ use crate::{erasure, revocations};
 
 /// The database entry of a server that is behind: the time of the newest revocation that it knew before it began to serve.
 const BEHIND_KEY: &str = "backup_revocations_known_until";
-/// The database entry that changes when a member has applied missed revocations, so that the other members restart too.
-const MISSED_KEY: &str = "backup_revocations_missed";
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 /// A server whose backup disk has died in a power cut must come back without its operator.
@@ -99,8 +96,8 @@ async fn take_over(
         // Once the database counts as caught up, other members no longer read these records from the destination.
         revocations::apply_at_start(storage, config).await?;
     }
-    if has_missed && config.cluster.is_on() {
-        storage.meta_set(MISSED_KEY, &random::bytes::<16>()).await?;
+    if has_missed {
+        missed::restart_members(storage, config).await?;
     }
     downtime::caught_up(storage).await?;
     storage.meta_remove(BEHIND_KEY).await?;
@@ -165,12 +162,11 @@ async fn hold_start(
 }
 
 /// Reads the destination before the server applies its revocations and accepts logins.
-pub async fn at_start(shared: &Arc<dyn Storage>, config: &Config, lifecycle: &Lifecycle) {
+pub async fn at_start(storage: &dyn Storage, config: &Config, lifecycle: &Lifecycle) {
     downtime::started();
     if !config.backup.has_destination() {
         return;
     }
-    let storage = &**shared;
     let Err(failure) = Box::pin(hold_start(storage, config, lifecycle)).await else {
         return;
     };
@@ -181,31 +177,6 @@ pub async fn at_start(shared: &Arc<dyn Storage>, config: &Config, lifecycle: &Li
     HAS_FAILED.store(true, Ordering::Relaxed);
     if let Err(error) = mark_behind(storage, config).await {
         tracing::warn!(%error, "cannot record that the revocations beside the backups are unread");
-    }
-    if config.cluster.is_on() {
-        let before = storage.meta_get(MISSED_KEY).await.unwrap_or_default();
-        let watching = restart_if_missed(shared.clone(), before, lifecycle.clone());
-        let stop = lifecycle.soft_stop().clone();
-        tasks::spawn(stop.run_until_cancelled_owned(watching));
-    }
-}
-
-/// Waits until any member has caught up, and restarts this one if [`MISSED_KEY`] has changed.
-async fn restart_if_missed(
-    storage: Arc<dyn Storage>,
-    before: Option<Vec<u8>>,
-    lifecycle: Lifecycle,
-) {
-    loop {
-        sleep(PAUSE_MAX).await;
-        if matches!(known_until(&*storage).await, Ok(None))
-            && let Ok(now) = storage.meta_get(MISSED_KEY).await
-        {
-            if now != before {
-                missed::restart(&lifecycle);
-            }
-            return;
-        }
     }
 }
 

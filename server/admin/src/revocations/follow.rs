@@ -19,14 +19,12 @@ use eider_storage::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::{Entries, Error, copy, missed, rewrite, with_file};
+use super::missed::{self, RESTART_KEY};
+use super::{Entries, Error, copy, rewrite, with_file};
 
 /// The file is written again, and the limits are applied, when lines of this [`super::weight`] have been appended.
 const APPENDED_MAX: usize = 100_000;
 const REWRITE_INTERVAL: Duration = Duration::from_hours(24);
-/// A member records this as a revocation to restart the others, whose witness it may have put back before they could miss it.
-/// Their polls then need no additional query. `meta` has no such key, so the file gets no line.
-const RESTART_KEY: &str = "restart_after_set_back";
 /// The kinds that sessions and loaded rooms depend on. Deletions of content need no restart.
 const ACCESS_KINDS: [RevocationKind; 4] = [
     RevocationKind::Rights,
@@ -164,8 +162,8 @@ impl Follower {
         self.loss = Some(loss);
 
         missed::apply(storage, config, &self.directory, loss.intact_until).await?;
-        if loss.gives_access && config.cluster.is_on() {
-            storage.revocation_of_meta_key(RESTART_KEY).await?;
+        if loss.gives_access {
+            missed::restart_members(storage, config).await?;
         }
         Ok(())
     }

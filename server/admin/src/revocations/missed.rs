@@ -15,6 +15,10 @@ use super::{
     BeforeCommand, Entries, Error, apply_entries, can_be_given_back, log_applied, with_file,
 };
 
+/// A member records this as a revocation to restart the others, whose polls then need no additional query. `meta` has no such
+/// key, so the file gets no line.
+pub(super) const RESTART_KEY: &str = "restart_members";
+
 /// The time of this database's newest revocation, in the database or in the data directory.
 pub(crate) async fn newest_known(
     storage: &dyn Storage,
@@ -55,6 +59,17 @@ pub(super) fn is_missing(
 pub(crate) fn restart(lifecycle: &Lifecycle) {
     tracing::warn!("restarting, because the server has been serving with revoked access");
     lifecycle.restart();
+}
+
+/// Restarts the running members of a cluster. They cannot notice a loss that this member has already repaired.
+pub(crate) async fn restart_members(
+    storage: &dyn Storage,
+    config: &Config,
+) -> Result<(), eider_storage::Error> {
+    if config.cluster.is_on() {
+        storage.revocation_of_meta_key(RESTART_KEY).await?;
+    }
+    Ok(())
 }
 
 /// Applies the revocations in the directory `fetched`, and returns whether the server has missed any. It knew none after
