@@ -14,9 +14,10 @@ mod entries;
 mod follow;
 pub(crate) mod missed;
 mod overflow;
+mod recorded;
 mod undone;
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -38,6 +39,7 @@ pub(crate) use self::compact::compact;
 use self::describe::describe;
 use self::entries::{Entries, Entry, weight};
 pub use self::follow::follow;
+use self::recorded::Recorded;
 use crate::hosts::restored::LostErasures;
 
 /// The file in the data directory.
@@ -117,21 +119,9 @@ async fn apply_entries(
         return Ok(applied);
     }
 
-    let ids = identity::ids(storage).await?;
-    let times = storage.revocation_times(None).await?;
-    let horizon = Horizon::of(&times);
-    let times: HashMap<String, Timestamp> = times.into_iter().collect();
-    let is_lost = |one: &Revocation| {
-        // After a rollback to a backup of 0.6.0, a password or a role may have been given without a record.
-        let is_outdated = can_be_given_back(&one.access) && Some(&one.at) < times.get(UNRECORDED);
-        let is_newer =
-            horizon.keeps(&one.subject, one.at) && Some(&one.at) > times.get(&one.subject);
-        (is_newer || superseded.contains(&one.subject)) && !is_outdated
-    };
-
-    // A backup from before version 0.6 may have no id.
-    let is_own = |id: &String| ids.is_empty() || id.is_empty() || ids.contains(id);
-    entries.all.retain(|(database, _), _| is_own(database));
+    let recorded = Recorded::read(storage).await?;
+    let is_lost = |one: &Revocation| recorded.has_lost(one, superseded.contains(&one.subject));
+    entries.all.retain(|(id, _), _| recorded.is_own(id));
     let newest = Vec::from_iter(entries.all.values().map(|history| &history.newest));
     applied.overflows = overflow::warnings(&newest, is_lost);
 
@@ -152,7 +142,7 @@ async fn apply_entries(
     applied.undone = undone.len();
 
     let erasures = Vec::from_iter(lost.extract_if(.., |one| one.is_host_erasure()));
-    let erasures = LostErasures::find(storage, config, erasures, &times).await?;
+    let erasures = LostErasures::find(storage, config, erasures, &recorded.times).await?;
     let names = lost.iter().filter(|one| Mark::holds_name(one)).count();
 
     let postponed = give_up(storage, &undone, &lost).await?;

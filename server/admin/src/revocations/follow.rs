@@ -5,7 +5,7 @@
 //! before anything more is copied, because a later revocation would take the place of the lost one. If that takes access away,
 //! or an account is lost, the server restarts, which ends the sessions and reloads the rooms that used it.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use eider_storage::{
 use tokio::time::{Instant, sleep};
 
 use super::missed::{self, RESTART_KEY};
-use super::{Entries, Error, copy, rewrite, with_file};
+use super::{Entries, Error, Recorded, copy, rewrite, with_file};
 
 /// The file is written again, and the limits are applied, when lines of this [`super::weight`] have been appended.
 const APPENDED_MAX: usize = 100_000;
@@ -184,7 +184,8 @@ impl Loss {
         directory: &Path,
         witness_at: Timestamp,
     ) -> Result<Loss, Error> {
-        let times: HashMap<_, _> = storage.revocation_times(None).await?.into_iter().collect();
+        let recorded = Recorded::read(storage).await?;
+        let times = &recorded.times;
         let kept = times.values().copied().filter(|at| *at <= witness_at).max();
         let mut loss = Loss {
             intact_until: kept.unwrap_or_default(),
@@ -192,9 +193,11 @@ impl Loss {
         };
 
         let entries = with_file(directory, Entries::read).await?;
-        for history in entries.all.into_values() {
+        for ((database, _), history) in entries.all {
             let one = history.newest;
-            if !missed::is_missing(&one, &times, loss.intact_until) {
+            let is_superseded =
+                one.at > loss.intact_until && times.get(&one.subject) > Some(&one.at);
+            if !recorded.is_own(&database) || !recorded.has_lost(&one, is_superseded) {
                 continue;
             }
 

@@ -46,16 +46,6 @@ fn is_covered_by_later(revocation: &Revocation) -> bool {
     }
 }
 
-/// Whether a database with these `times` lacks the revocation, or has a later one that was recorded without it.
-pub(super) fn is_missing(
-    revocation: &Revocation,
-    times: &HashMap<String, Timestamp>,
-    known_until: Timestamp,
-) -> bool {
-    let (at, stored) = (Some(&revocation.at), times.get(&revocation.subject));
-    at > stored || (at < stored && revocation.at > known_until)
-}
-
 pub(crate) fn restart(lifecycle: &Lifecycle) {
     tracing::warn!("restarting, because the server has been serving with revoked access");
     lifecycle.restart();
