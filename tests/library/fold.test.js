@@ -316,6 +316,7 @@ test("a queued edit is applied, and a failed one is reported", () => {
   assert.equal(fold([original, { ...change, unsent: { state: "queued" } }])[0].text, "b");
   const [shown] = fold([original, { ...change, unsent: { state: "failed", error } }]);
   assert.deepEqual([shown.text, shown.state, shown.error], ["a", "sent", error]);
+  assert.equal(shown.failedEdit, "b");
 });
 
 test("an archived error fails its message or edit, unless that has arrived after all", () => {

@@ -256,6 +256,19 @@ describe("a group that becomes public", { concurrency: 3 }, () => {
     await anna.say(group, "our secret");
     const earlier = await bert.sees(group, "our secret");
     const own = await bert.say(group, "my secret");
+
+    // Nor may a later member see it.
+    await anna.chat.groups.setRole(group, await server.addUser("later"), "member");
+    await bert.with(group).edit(own, "my secret?");
+    const refused = await eventually(
+      () => bert.messages(group).find(({ error }) => error) ?? false,
+    );
+    assert.deepEqual(
+      [refused.text, refused.failedEdit, refused.error.code],
+      ["my secret", "my secret?", "not-allowed"],
+    );
+    assert.equal(await bert.with(group).discard(refused), true);
+
     await bert.chat.pause();
     await anna.chat.groups.setPublic(group, true);
 

@@ -22,7 +22,7 @@ import { Avatar, hueOf } from '../ui/avatar.js';
 import { classes, Icon, IconButton } from '../ui/basics.js';
 import { contextGestures, isTouchScreen } from '../ui/input.js';
 import { MenuButton } from '../ui/menu.js';
-import { attempt } from '../ui/toast.js';
+import { attempt, copyText } from '../ui/toast.js';
 import { html, useMemo } from '../vendor/preact.js';
 import { isAnswerable, showMessageMenu } from './actions.js';
 import { Attachment } from './attachment.js';
@@ -100,7 +100,7 @@ export function Bubble(props) {
                 <${UntrustedWarning} parts=${[message, caption]} />
                 <${Reactions} message=${message} mayReact=${mayReact} />
                 ${caption && html`<${Reactions} message=${caption} mayReact=${mayReact} />`}
-                ${error && html`<${Failure} message=${message} />`}
+                ${error && html`<${Failure} message=${message} isGroup=${isGroup} />`}
             </div>
             ${
                 !retracted &&
@@ -196,20 +196,31 @@ function Stamp({ message, members, isPending }) {
     `;
 }
 
-/** @param {{message: Message}} props */
-function Failure({ message }) {
+/** @param {{message: Message, isGroup: boolean}} props */
+function Failure({ message, isGroup }) {
+    const { state, error, failedEdit, retracted } = message;
     const conversation = client().conversation(message.conversation);
     /** @type {Partial<Record<Message['state'], string>>} */
     const outcomes = { failed: texts.notSent, unconfirmed: texts.unconfirmed };
+    const isTooOld = isGroup && failedEdit && !outcomes[state] && error?.code === 'not-allowed';
+    const isFinal = isTooOld || error?.isFileGone;
+    const outcome = isTooOld && !retracted ? texts.originalRemains : texts.changeFailed;
     const retry = async () => (await mayRetry(message)) && conversation.retry(message);
     return html`
         <div class="failure" role="alert">
             <p>
-                <b>${outcomes[message.state] ?? texts.changeFailed}</b>
+                <b>${outcomes[state] ?? outcome}</b>
                 <br />
-                ${explain(message.error)}
+                ${isTooOld ? texts.tooOldToEdit : explain(error)}
             </p>
-            ${!message.error?.isFileGone && html`<button class="link" onClick=${() => attempt(retry())}>${texts.retry}</button>`}
+            ${
+                failedEdit &&
+                html`
+                <blockquote dir="auto">${failedEdit}</blockquote>
+                <button class="link" onClick=${() => copyText(failedEdit)}>${texts.copy}</button>
+            `
+            }
+            ${!isFinal && html`<button class="link" onClick=${() => attempt(retry())}>${texts.retry}</button>`}
             <button class="link" onClick=${() => attempt(conversation.discard(message))}>${texts.discard}</button>
         </div>
     `;

@@ -304,6 +304,9 @@ export const ENGLISH = {
     notSent: 'Not sent',
     unconfirmed: 'Not confirmed',
     changeFailed: 'Your change was not sent',
+    originalRemains: 'Not edited. The original text remains.',
+    tooOldToEdit:
+        'The group’s members or privacy settings have changed since this message. Send your text as a new message.',
     discard: 'Discard',
     edited: 'edited',
     deleting: 'Deleting…',

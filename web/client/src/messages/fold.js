@@ -21,6 +21,7 @@ import { isEvent, OWN, ROOM } from './record.js';
  * @property {Map<string, Person>} [readers] In a group, those whose marker names it, by author.
  * @property {Message['retracted']} [retracted]
  * @property {Message['pendingChange']} [pendingChange]
+ * @property {string} [failedEdit]
  * @property {Message['state']} state
  * @property {Message['error']} [error]
  */
@@ -287,6 +288,7 @@ function addMessage(index, record, hasOlder) {
     if (!target || record.isUnverified) return void index.add(record, { content });
 
     const original = index.sentBy(author, target);
+    if (original && record.unsent?.error) original.failedEdit = content.text;
     if (original && noteChange(original, record, 'edit')) {
         const { reply, captionOf, isForwarded } = original.content ?? {};
         original.content = { ...content, reply: content.reply ?? reply, captionOf, isForwarded };
@@ -445,6 +447,7 @@ function toMessage(item, index) {
         ...(encryption && { encryption }),
         ...(content?.acceptsInvitation && { acceptsInvitation: true }),
         ...(item.pendingChange && { pendingChange: item.pendingChange }),
+        ...(item.failedEdit && { failedEdit: item.failedEdit }),
         retracted,
         error,
         ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,
