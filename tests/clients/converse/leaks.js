@@ -237,7 +237,6 @@ export async function checkStrangers(romeo) {
     const isHis = (stanza) => stanza.is("message") && stanza.attrs.from?.startsWith(account);
     const first = await romeo.client.stanza("his first message", isHis);
     assert.equal(first.getChildText("body"), "In the clear");
-    await ping(session);
   });
   await step("it also asks if markers fill the archive's last page", async () => {
     await page.waitForSelector("converse-confirm-modal.show", { hidden: true });
@@ -265,6 +264,28 @@ export async function checkStrangers(romeo) {
 
     await button.evaluate((button) => button.click());
     await page.waitForFunction(() => window.toStranger.some((text) => text.includes("<vCard")));
+  });
+  await step("her message gets him no answers, but being her contact does", async () => {
+    await assert.rejects(ping(session), { condition: "service-unavailable" });
+
+    const other = await person("converse-lawrence");
+    await other.client.send(xml("presence", { to: address("converse-romeo"), type: "subscribe" }));
+    await until("he is answered", () =>
+      ping(session).then(
+        () => true,
+        () => false,
+      ),
+    );
+
+    const item = xml("item", { jid: address("converse-romeo"), subscription: "remove" });
+    await other.client.iqCaller.set(xml("query", { xmlns: "jabber:iq:roster" }, item));
+    await until("he is refused", () =>
+      ping(session).then(
+        () => false,
+        () => true,
+      ),
+    );
+    await other.client.stop();
   });
   await page.browserContext().close();
 }

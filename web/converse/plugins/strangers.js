@@ -28,18 +28,30 @@ const ACCEPTING_EVENTS = [
 /** @param {string} full */
 const bare = (full) => full.split('/')[0];
 
-/** A contact, a group, or somebody to whom the user has written. @param {Converse} converse @param {string} address */
-function isAccepted({ state }, address) {
+/** @param {Converse} converse @param {string} address */
+function isContactOrGroup({ state }, address) {
     const contact = state.roster?.get(address);
     const subscription = contact?.get('subscription') ?? 'none';
     if (subscription !== 'none' || contact?.get('ask') === 'subscribe') return true;
-
-    const chat = state.chatboxes.get(address);
-    return Boolean(chat?.occupants || chat?.messages?.find((one) => one.get('sender') === 'me'));
+    return Boolean(state.chatboxes.get(address)?.occupants);
 }
 
-/** Whether somebody is accepted, or sees the session anyway. @param {Converse} converse @param {string} address */
-function isKnown(converse, address) {
+/** A contact, a group, or somebody to whom the user has written. @param {Converse} converse @param {string} address */
+function isAccepted(converse, address) {
+    const messages = converse.state.chatboxes.get(address)?.messages;
+    return (
+        isContactOrGroup(converse, address) ||
+        Boolean(messages?.find((one) => one.get('sender') === 'me'))
+    );
+}
+
+/**
+ * Whether somebody is a contact, or sees the session anyway. It is not enough that the user has written to him, because a
+ * removed contact could then poll her presence.
+ * @param {Converse} converse
+ * @param {string} address
+ */
+function getsAnswers(converse, address) {
     const { session, state } = converse;
     /** @param {Chat} room */
     const isShared = (room) =>
@@ -47,7 +59,7 @@ function isKnown(converse, address) {
         room.occupants?.find((one) => one.get('jid') === address);
     return (
         [session.get('bare_jid'), session.get('domain')].includes(address) ||
-        isAccepted(converse, address) ||
+        isContactOrGroup(converse, address) ||
         Boolean(state.chatboxes.find(isShared))
     );
 }
@@ -70,7 +82,7 @@ function skipSignals(converse) {
     };
 }
 
-/** A stranger gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3). @param {Converse} converse */
+/** A non-contact gets the server's answer for a device that is offline (RFC 6121 §8.5.3.2.3). @param {Converse} converse */
 function refuseRequests(converse) {
     const { api, env } = converse;
     const connection = env.Strophe.Connection.prototype;
@@ -78,7 +90,7 @@ function refuseRequests(converse) {
     connection._dataRecv = function (wrapper, text) {
         for (const iq of wrapper.querySelectorAll(':scope > iq:is([type=get], [type=set])')) {
             const from = iq.getAttribute('from');
-            if (!from || isKnown(converse, bare(from))) continue;
+            if (!from || getsAnswers(converse, bare(from))) continue;
 
             // Stream management must still count the stanza. Without a payload, no other handler takes it.
             iq.replaceChildren();
@@ -128,7 +140,8 @@ function skipRequests(converse) {
         (to === bare(to) && to.endsWith(`@${session.get('domain')}`)) ||
         opened.has(bare(to)) ||
         Boolean(state.chatboxes.get(to)?.get('omemo_active')) ||
-        isKnown(converse, bare(to));
+        isAccepted(converse, bare(to)) ||
+        getsAnswers(converse, bare(to));
 
     /** The same, once the contacts are loaded. @param {string} to */
     async function mayAskByNow(to) {
