@@ -449,6 +449,31 @@ describe("encryption", { concurrency: 3 }, () => {
     assert.deepEqual(await anna.omemo.withoutKeys(puppet.address), [puppet.address]);
   });
 
+  test("a changed key beside a trusted device stops messages only if somebody decides", async (t) => {
+    const [anna, bert] = await encryptedChat(t);
+    for (const text of ["old key", "new key"]) {
+      const puppet = (await new Puppet(server, bert.address, 7).publish()).meet(anna);
+      await publish(server, bert.address, "devicelist", listOf(bert.id, 7));
+      await puppet.say(anna.address, text);
+      await anna.sees(bert, text);
+    }
+    await anna.say(bert, "as a bot");
+
+    await reload(anna, { asksUser: true });
+    await assert.rejects(anna.with(bert).send({ text: "held" }, { waitUntilStored: true }), {
+      code: "missing-keys",
+    });
+    const { missing, waiting } = await anna.omemo.checkKeys(bert.address);
+    assert.deepEqual(
+      [missing, waiting.map(({ id, trust }) => [id, trust])],
+      [[], [[7, "changed"]]],
+    );
+
+    await anna.omemo.setTrust(bert.address, waiting[0], "distrusted");
+    await anna.with(bert).retry(await failure(anna, bert));
+    await bert.sees(anna, "held");
+  });
+
   test("a broken session repairs itself", async (t) => {
     const [anna, bert] = await encryptedChat(t);
     await bert.say(anna, "second");

@@ -45,7 +45,7 @@ export function DeviceRow({ device, onChoose, onVerified }) {
                     html`
                     ${trust !== 'verified' && button(texts.verifyKey, 'verified')}
                     ${trust === 'distrusted' && button(texts.trustKey, 'trusted')}
-                    ${isWaiting && button(texts.refuseKey, 'distrusted')}
+                    ${(isWaiting || trust === 'changed') && button(texts.refuseKey, 'distrusted')}
                     ${!isRefused && button(texts.distrustKey, 'distrusted')}
                     ${takesHistory && (!isRefused || isWaiting) && html`<button class="link" onClick=${sendHistory}>${texts.sendHistory}</button>`}
                 `

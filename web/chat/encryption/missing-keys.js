@@ -1,5 +1,5 @@
-// Names the people and the new devices that could not read an encrypted message. The library refuses to send until
-// the user has decided.
+// Names the people and the new or changed devices that could not read an encrypted message. The library refuses to send
+// until the user has decided.
 
 import { isStranger } from '../conversation/strangers.js';
 import { domainOf } from '../state/address.js';
@@ -168,6 +168,9 @@ export function MissingKeys({ address, messages }) {
     return html`<small class="composer-hint">${text}</small>`;
 }
 
+/** The others have a changed key. @param {Device[]} waiting */
+const hasNewDevice = (waiting) => waiting.some(({ isWaiting }) => isWaiting);
+
 /** @param {{address: string, waiting: NonNullable<Gap['waiting']>}} props */
 function NewDevices({ address, waiting }) {
     /** @param {Device & {person: string}} device @param {Choice} choice */
@@ -178,7 +181,7 @@ function NewDevices({ address, waiting }) {
     }
 
     return html`
-        <p>${texts.newDevicesHint}</p>
+        ${hasNewDevice(waiting) && html`<p>${texts.newDevicesHint}</p>`}
         ${[...new Set(waiting.map(({ person }) => person))].map((person) => {
             const name = person === client().address ? texts.yourDevices : nameIn(address, person);
             const rows = waiting
@@ -240,9 +243,10 @@ export function askAboutMissingKeys(address, mayTurnOff) {
 /** @param {string} address @param {boolean} mayTurnOff */
 function askIfNeeded(address, mayTurnOff) {
     if (!needsDecision(address)) return undefined;
-    const { waiting, isImpossible } = gapOf(address).get();
+    const { waiting = [], isImpossible } = gapOf(address).get();
+    const devices = hasNewDevice(waiting) ? texts.keyWaiting : texts.keyChanged;
     return ask(
-        isImpossible ? texts.encryption : waiting?.length ? texts.keyWaiting : texts.missingKeys,
+        isImpossible ? texts.encryption : waiting.length > 0 ? devices : texts.missingKeys,
         (answers) =>
             html`<${Decision} address=${address} mayTurnOff=${mayTurnOff} ...${answers} />`,
     );

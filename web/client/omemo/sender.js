@@ -11,7 +11,7 @@ import { encryptText, nameOf, OMEMO, writeEnvelope } from './envelope.js';
 import { writeDetails } from './files.js';
 import { describesText } from './receiver.js';
 import { encryptFor } from './sessions.js';
-import { describeDevice } from './trust.js';
+import { describeDevice, needsChoice } from './trust.js';
 
 /** @import { Entry } from '../src/outbox/outbox.js' */
 /** @import { Connection } from '../src/protocol/connection.js' */
@@ -80,11 +80,11 @@ export class Sender {
                 );
 
             // It may be the only device that its owner still has.
-            const waiting = waitingDevices(readers).find(({ person }) => !leftOut.includes(person));
+            const waiting = this.#waiting(readers).find(({ person }) => !leftOut.includes(person));
             if (waiting)
                 throw new tools.ChatError(
                     'missing-keys',
-                    `The user has not decided about a new device of ${waiting.person}.`,
+                    `The user has not decided about a new or changed device of ${waiting.person}.`,
                 );
 
             const now = session.clock.now();
@@ -125,7 +125,7 @@ export class Sender {
     async checkKeys(connection, address) {
         const published = await this.#lookUp(connection, address);
         const readers = await this.#base.vault.locked(() => this.#learn(published));
-        return { missing: this.#lacking(readers), waiting: waitingDevices(readers) };
+        return { missing: this.#lacking(readers), waiting: this.#waiting(readers) };
     }
 
     /** @param {string} reason */
@@ -139,6 +139,17 @@ export class Sender {
         return readers
             .filter(({ address, recipients }) => address !== account && recipients.length === 0)
             .map(({ address, isUnreachable }) => ({ address, isUnreachable }));
+    }
+
+    /** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
+    #waiting(readers) {
+        return readers.flatMap(({ address, started, person }) =>
+            person.devices
+                .filter(
+                    (one) => started.has(one.id) && needsChoice(person, one, this.#base.asksUser),
+                )
+                .map((device) => ({ ...describeDevice(device), person: address })),
+        );
     }
 
     /** Needs the lock. @param {Published[]} published */
@@ -158,15 +169,6 @@ export class Sender {
         );
     }
 }
-
-/** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
-const waitingDevices = (readers) =>
-    readers.flatMap(({ address, started, person }) =>
-        person.devices
-            .filter(({ id }) => started.has(id))
-            .map((device) => ({ ...describeDevice(device), person: address }))
-            .filter(({ isWaiting }) => isWaiting),
-    );
 
 /** Like `Promise.all`, but no write is still running when the lock is released. @template T @param {Promise<T>[]} work */
 async function settled(work) {

@@ -56,6 +56,18 @@ export const mayReceive = ({ identity, published, choice }) =>
 export const isWaiting = ({ choice, isUndecided }) =>
     choice === 'distrusted' && Boolean(isUndecided);
 
+/**
+ * Whether a device that has just published its key stops messages until the user has chosen. A changed key does so only if
+ * somebody makes such choices, because it would otherwise stop a bot for good.
+ * @param {Person} person
+ * @param {KnownDevice} device
+ * @param {boolean} [asksUser]
+ */
+export function needsChoice(person, device, asksUser) {
+    const isChanged = device.published !== device.identity && device.choice !== 'distrusted';
+    return isWaiting(device) || (isChanged && Boolean(asksUser || verificationOf(person)));
+}
+
 /** Whether the user herself has trusted or verified this key. @param {KnownDevice | undefined} device @param {string} identity */
 export const isAccepted = (device, identity) =>
     device?.identity === identity && (device.choice === 'trusted' || device.choice === 'verified');
