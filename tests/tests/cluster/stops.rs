@@ -125,7 +125,9 @@ async fn an_outdated_saved_session_is_not_resumed() -> Result<()> {
     let database = cluster.dsn.rsplit('/').next().context("no database")?;
     let sql = |sql| block_in_place(|| cluster.database.sql(database, sql));
 
-    cluster.members.iter().try_for_each(send_sigterm)?;
+    for member in &cluster.members {
+        send_sigterm(member)?;
+    }
     for member in &cluster.members {
         block_in_place(|| member.await_exit())?;
     }
