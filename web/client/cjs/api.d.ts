@@ -505,6 +505,11 @@ export interface Message {
     readBy?: readonly Person[];
     /** Why it is failed or unconfirmed. In another state, why an edit, reaction or retraction has failed. */
     error?: Reason;
+    /**
+     * The text of the user's last failed edit, until she retries or discards that. If a group has refused it with `not-allowed`,
+     * the message is too old to be edited, and a retry fails too.
+     */
+    failedEdit?: string;
     /** The sender's `id` and origin-id, and the archive's stanza-id (XEP-0359). `source` is that of a file's separate URL. */
     ids: { id?: string; origin?: string; stanza?: string; source?: string };
 }

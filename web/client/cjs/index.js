@@ -19,14 +19,14 @@ var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: tru
 var index_exports = {};
 __export(index_exports, {
   ChatError: () => import_chunk_NN3KIIYZ.ChatError,
-  createChat: () => import_chunk_4SVQBQZK.createChat,
+  createChat: () => import_chunk_E4PUPLFW.createChat,
   findLinks: () => findLinks,
   indexedDbStore: () => indexedDbStore,
-  memoryStore: () => import_chunk_4SVQBQZK.memoryStore,
+  memoryStore: () => import_chunk_E4PUPLFW.memoryStore,
   register: () => register
 });
 module.exports = __toCommonJS(index_exports);
-var import_chunk_4SVQBQZK = require("./chunk-4SVQBQZK.js");
+var import_chunk_E4PUPLFW = require("./chunk-E4PUPLFW.js");
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -82,7 +82,7 @@ function findLinks(text) {
 }
 var PING_MS = 5e3;
 async function register(options) {
-  const connection = new import_chunk_4SVQBQZK.Connection((0, import_chunk_4SVQBQZK.checkOptions)(options));
+  const connection = new import_chunk_E4PUPLFW.Connection((0, import_chunk_E4PUPLFW.checkOptions)(options));
   const host = (0, import_chunk_LDSE47Y2.domainOf)(connection.account);
   const query = (type, content) => connection.request(type, (0, import_chunk_LDSE47Y2.export_xml)("query", { xmlns: import_chunk_NN3KIIYZ.REGISTER }, content), host);
   try {

@@ -8,7 +8,10 @@ export function omemo(options?: OmemoOptions): Omemo;
 export interface OmemoOptions {
     /** Removes this device's keys from the server, and encrypts nothing. Earlier messages remain readable. */
     isOff?: boolean;
-    /** For an app that asks its user about devices. A history then waits until she has chosen to trust its sender. */
+    /**
+     * For an app that asks its user about devices. A history then waits until she has chosen to trust its sender, and a changed
+     * key stops messages even if she has verified no device of that person.
+     */
     asksUser?: boolean;
 }
 
@@ -40,7 +43,10 @@ export interface Omemo extends Encryption {
     withoutKeys(conversation: string): Promise<string[]>;
     /** The same people. One who `isUnreachable` may have keys, but her server does not answer. */
     missingKeys(conversation: string): Promise<{ address: string; isUnreachable: boolean }[]>;
-    /** The same, and the waiting devices of all readers, including the user's own. They make a message fail in the same way. */
+    /**
+     * The same, and the readers' devices that make a message fail in the same way, including the user's own: each that
+     * `isWaiting`, and each `changed` one if she has verified a device of that person or the app `asksUser`.
+     */
     checkKeys(conversation: string): Promise<{
         missing: { address: string; isUnreachable: boolean }[];
         waiting: (Device & { person: string })[];

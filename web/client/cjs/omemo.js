@@ -349,6 +349,10 @@ var fingerprintOf = (identity) => toHex(fromBase64(identity).subarray(1)).replac
 var deviceOf = (person, id) => person.devices.find((device) => device.id === id);
 var mayReceive = ({ identity, published, choice }) => published === identity && choice !== "distrusted";
 var isWaiting = ({ choice, isUndecided }) => choice === "distrusted" && Boolean(isUndecided);
+function needsChoice(person, device, asksUser) {
+  const isChanged = device.published !== device.identity && device.choice !== "distrusted";
+  return isWaiting(device) || isChanged && Boolean(asksUser || verificationOf(person));
+}
 var isAccepted = (device, identity) => device?.identity === identity && (device.choice === "trusted" || device.choice === "verified");
 function isTrusted(device, identity) {
   return identity === device.identity ? device.choice !== "distrusted" : Boolean(device.former?.includes(identity));
@@ -3776,11 +3780,11 @@ var Sender = class {
           "missing-keys",
           `There are no trusted keys for ${missing.join(", ")}.`
         );
-      const waiting = waitingDevices(readers).find(({ person }) => !leftOut.includes(person));
+      const waiting = this.#waiting(readers).find(({ person }) => !leftOut.includes(person));
       if (waiting)
         throw new tools.ChatError(
           "missing-keys",
-          `The user has not decided about a new device of ${waiting.person}.`
+          `The user has not decided about a new or changed device of ${waiting.person}.`
         );
       const now = session.clock.now();
       const keys = readers.flatMap(
@@ -3816,7 +3820,7 @@ var Sender = class {
   async checkKeys(connection, address) {
     const published = await this.#lookUp(connection, address);
     const readers = await this.#base.vault.locked(() => this.#learn(published));
-    return { missing: this.#lacking(readers), waiting: waitingDevices(readers) };
+    return { missing: this.#lacking(readers), waiting: this.#waiting(readers) };
   }
   /** @param {string} reason */
   #refusal(reason) {
@@ -3826,6 +3830,14 @@ var Sender = class {
   #lacking(readers) {
     const { account } = this.#base.session;
     return readers.filter(({ address, recipients }) => address !== account && recipients.length === 0).map(({ address, isUnreachable }) => ({ address, isUnreachable }));
+  }
+  /** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
+  #waiting(readers) {
+    return readers.flatMap(
+      ({ address, started, person }) => person.devices.filter(
+        (one) => started.has(one.id) && needsChoice(person, one, this.#base.asksUser)
+      ).map((device) => ({ ...describeDevice(device), person: address }))
+    );
   }
   /** Needs the lock. @param {Published[]} published */
   #learn(published) {
@@ -3843,9 +3855,6 @@ var Sender = class {
     );
   }
 };
-var waitingDevices = (readers) => readers.flatMap(
-  ({ address, started, person }) => person.devices.filter(({ id }) => started.has(id)).map((device) => ({ ...describeDevice(device), person: address })).filter(({ isWaiting: isWaiting2 }) => isWaiting2)
-);
 async function settled(work) {
   await Promise.allSettled(work);
   return Promise.all(work);

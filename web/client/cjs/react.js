@@ -25,7 +25,7 @@ __export(react_exports, {
   useTimeline: () => useTimeline
 });
 module.exports = __toCommonJS(react_exports);
-var import_chunk_4SVQBQZK = require("./chunk-4SVQBQZK.js");
+var import_chunk_E4PUPLFW = require("./chunk-E4PUPLFW.js");
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -60,7 +60,7 @@ function useChat(options) {
     let isWanted = true;
     closing.then(() => {
       if (!isWanted) return;
-      chat = (0, import_chunk_4SVQBQZK.createChat)(
+      chat = (0, import_chunk_E4PUPLFW.createChat)(
         clientOptions(options, () => isWanted && latest.current || options)
       );
       setResult({ chat });

@@ -16,14 +16,14 @@ var __copyProps = (to, from, except, desc) => {
   return to;
 };
 var __toCommonJS = (mod) => __copyProps(__defProp({}, "__esModule", { value: true }), mod);
-var chunk_4SVQBQZK_exports = {};
-__export(chunk_4SVQBQZK_exports, {
+var chunk_E4PUPLFW_exports = {};
+__export(chunk_E4PUPLFW_exports, {
   Connection: () => Connection,
   checkOptions: () => checkOptions,
   createChat: () => createChat,
   memoryStore: () => memoryStore
 });
-module.exports = __toCommonJS(chunk_4SVQBQZK_exports);
+module.exports = __toCommonJS(chunk_E4PUPLFW_exports);
 var import_chunk_HCSFINFJ = require("./chunk-HCSFINFJ.js");
 var import_chunk_IQNVZRS3 = require("./chunk-IQNVZRS3.js");
 var import_chunk_LDSE47Y2 = require("./chunk-LDSE47Y2.js");
@@ -277,6 +277,7 @@ function addMessage(index, record, hasOlder) {
   if (announcement) return addSources(index, announcement, record);
   if (!target || record.isUnverified) return void index.add(record, { content });
   const original = index.sentBy(author, target);
+  if (original && record.unsent?.error) original.failedEdit = content.text;
   if (original && noteChange(original, record, "edit")) {
     const { reply, captionOf, isForwarded } = original.content ?? {};
     original.content = { ...content, reply: content.reply ?? reply, captionOf, isForwarded };
@@ -406,6 +407,7 @@ function toMessage(item, index) {
     ...encryption && { encryption },
     ...content?.acceptsInvitation && { acceptsInvitation: true },
     ...item.pendingChange && { pendingChange: item.pendingChange },
+    ...item.failedEdit && { failedEdit: item.failedEdit },
     retracted,
     error,
     ids: item.sourceId ? { ...ids, source: item.sourceId } : ids,
