@@ -14,7 +14,7 @@ OLD_ADDRESS, NEW_ADDRESS = "127.0.0.2", "127.0.0.3"
 # ejabberd's and Prosody's default ports for uploads. Eider takes over both.
 WEB_PORTS = (5443, 5281)
 # Eider federates here, and no old server's data shows whether that did.
-WITH_HISTORY = "--open-rooms=with-history"
+WITH_HISTORY = "--allow-remote-users=with-history"
 SID_TREE = ROOT / "target/tools/move/tree"
 
 

@@ -7,8 +7,8 @@
 mod ended;
 mod group_rooms;
 mod guesses;
-mod open_rooms;
 mod pubsub_service;
+mod remote_users;
 mod strangers;
 
 use std::path::{Path, PathBuf};

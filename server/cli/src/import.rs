@@ -4,7 +4,7 @@ mod absent;
 mod checks;
 mod estimate;
 mod inherited_policies;
-mod open_rooms;
+mod remote_users;
 mod removals;
 mod report;
 mod send;
@@ -23,7 +23,7 @@ use eider_import::staging::{self, Staging};
 use eider_import::{Error, Source};
 use rustix::fs::{Access, access};
 
-use self::open_rooms::OpenRooms;
+use self::remote_users::History;
 use self::removals::Removals;
 use self::target::Target;
 use crate::progress_bar::ProgressBar;
@@ -56,9 +56,9 @@ pub struct Import {
     /// Go on even if a host with users must then stop offering a SCRAM mechanism
     #[arg(long)]
     withdraw_mechanisms: bool,
-    /// Let users of any server join the imported open rooms; add their history only if the old server federated with everybody
+    /// Open the imported profiles and open rooms to every server; add the history only if the old server federated with everybody
     #[arg(long, value_name = "HISTORY")]
-    open_rooms: Option<OpenRooms>,
+    allow_remote_users: Option<History>,
     /// Also import accounts and rooms that were imported before and have been removed since, and give data and rights to accounts whose names users have chosen
     #[arg(long)]
     recreate: bool,

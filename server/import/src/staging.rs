@@ -14,7 +14,7 @@ mod absence;
 mod batches;
 mod checks;
 mod coverage;
-mod open_rooms;
+mod remote_users;
 mod report;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,6 +3,8 @@
 //! The *staged* data (`Staging`) is the old server's data, which has been read into a temporary database. `job.target` is the
 //! server or database into which it will be imported.
 
+use std::collections::BTreeMap;
+
 use eider_admin::operations::mechanisms::MechanismList;
 use eider_admin::protocol::{Failure, FailureKind};
 use eider_base::clock;
@@ -11,7 +13,7 @@ use eider_import::record::Hash;
 use eider_import::staging::{Limits, Staging};
 
 use super::report::warn;
-use super::{Job, open_rooms};
+use super::{Job, remote_users};
 use crate::output;
 
 const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
@@ -23,8 +25,9 @@ const MECHANISMS: [(Hash, Mechanism, &str); 3] = [
 /// Skips the domains that are not served, and prints warnings about the others.
 ///
 /// # Errors
-/// If a host that has users would have to stop offering a SASL mechanism, or rooms would be opened to remote users unasked.
+/// If a host that has users would have to stop offering a SASL mechanism, or data would be opened to remote users unasked.
 pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
+    let mut hosts = BTreeMap::new();
     for (domain, is_room) in staging.domains()? {
         let host = match host_of(job, &domain, is_room).await? {
             Ok(host) => host,
@@ -34,8 +37,8 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
             }
         };
         check_limits(job, staging, &domain, &host)?;
+        hosts.insert(host.name.clone(), host.clone());
         if is_room {
-            open_rooms::check(job, staging, &domain, &host).await?;
             continue;
         }
         let kinds = staging.missing_kinds(&domain)?;
@@ -50,6 +53,10 @@ pub async fn check(job: Job<'_>, staging: &mut Staging) -> Result<(), Failure> {
             );
         }
         check_mechanisms(job, staging, &host).await?;
+    }
+
+    for host in hosts.values() {
+        remote_users::check(job, staging, host).await?;
     }
     Ok(())
 }

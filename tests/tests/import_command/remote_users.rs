@@ -1,4 +1,4 @@
-//! The open rooms of a server that did not federate must not reach remote users unnoticed.
+//! The open rooms and the profiles of a server that did not federate must not reach remote users unnoticed.
 
 use std::path::PathBuf;
 
@@ -9,6 +9,7 @@ use super::{import, import_path};
 
 const FEDERATES: &str = "federation.enabled = true";
 const NAMED: &str = "these rooms of conference.localhost: ball";
+const PROFILES: &str = "read the profiles of localhost";
 const NO_FEDERATION: &str = "('xmpp.server.socket.active', 'false')";
 const ALLOWLIST: &str = "('xmpp.server.permission', 'whitelist')";
 const BLOCKLIST: &str = "('xmpp.server.permission', 'blacklist')";
@@ -32,8 +33,8 @@ fn a_dry_run_names_the_rooms_that_any_server_could_join() -> Result<()> {
     for (config, property, room, is_named) in [
         (FEDERATES, BLOCKLIST, "0, 0, NULL", true),
         (FEDERATES, NO_FEDERATION, "0, 0, NULL", true),
-        (FEDERATES, NO_FEDERATION, "1, 0, NULL", false),
-        (FEDERATES, NO_FEDERATION, "0, 0, 'mask'", false),
+        (FEDERATES, BLOCKLIST, "1, 0, NULL", false),
+        (FEDERATES, BLOCKLIST, "0, 0, 'mask'", false),
         ("", NO_FEDERATION, "0, 0, NULL", false),
         (rule, NO_FEDERATION, "0, 0, NULL", false),
     ] {
@@ -41,8 +42,10 @@ fn a_dry_run_names_the_rooms_that_any_server_could_join() -> Result<()> {
         let report = import(&server, &dump(property, room), &["--dry-run"])?;
         ensure!(report.code == Some(0), "{report:?}");
         ensure!(report.has("warning", NAMED) == is_named, "{report:?}");
+        let federates = config == FEDERATES;
+        ensure!(report.has("warning", PROFILES) == federates, "{report:?}");
         ensure!(
-            report.has("warning", "--open-rooms") == is_named,
+            report.has("warning", "--allow-remote-users") == is_named,
             "{report:?}"
         );
     }
@@ -80,8 +83,9 @@ fn rooms_are_opened_only_on_request_and_later_passes_keep_the_answer() -> Result
             report.code == Some(1) && report.has("failure", NAMED),
             "{report:?}"
         );
+        ensure!(report.has("failure", PROFILES), "{report:?}");
 
-        let report = import(&server, &dump, &["--open-rooms", choice])?;
+        let report = import(&server, &dump, &["--allow-remote-users", choice])?;
         ensure!(report.counts("account")[0] > 0, "{report:?}");
         let first = private_until(&server, "first")?;
         ensure!(first.is_some() == is_withheld, "{property} {choice}");
@@ -98,11 +102,27 @@ fn rooms_are_opened_only_on_request_and_later_passes_keep_the_answer() -> Result
 }
 
 #[test]
+fn the_profiles_of_a_closed_server_are_opened_only_on_request() -> Result<()> {
+    let server = Server::plan(Kind::Eider, FEDERATES)?;
+    let dump = dump(NO_FEDERATION, "1, 0, NULL");
+    let report = import(&server, &dump, &[])?;
+    ensure!(report.code == Some(1), "{report:?}");
+    ensure!(report.has("failure", PROFILES), "{report:?}");
+
+    let report = import(&server, &dump, &["--allow-remote-users", "without-history"])?;
+    ensure!(report.counts("vcard")[0] > 0, "{report:?}");
+
+    let report = import(&server, &dump, &[])?;
+    ensure!(report.counts("account")[1] > 0, "{report:?}");
+    Ok(())
+}
+
+#[test]
 fn an_export_shows_whether_its_host_admitted_any_server() -> Result<()> {
     for (config, was_open) in [(FEDERATES, true), ("", false)] {
         let old = Server::plan(Kind::Eider, config)?;
         let dump = dump(BLOCKLIST, "0, 0, NULL");
-        import(&old, &dump, &["--open-rooms", "with-history"])?;
+        import(&old, &dump, &["--allow-remote-users", "with-history"])?;
 
         let new = Server::plan(Kind::Eider, FEDERATES)?;
         let report = import_path(&new, &export(&old, "export")?, &[])?;

@@ -1,7 +1,9 @@
-//! Finds the rooms that anybody may join. The old server may have kept strangers out of them only by not federating.
+//! Finds the rooms and profiles that are open to anybody. The old server may have kept strangers out only by not federating.
+
+use rusqlite::params;
 
 use super::Staging;
-use crate::record::{Fields, Owner, Record};
+use crate::record::{Fields, Kind, Owner, Record};
 use crate::sink::{Error, Sink as _};
 
 impl Staging {
@@ -30,6 +32,24 @@ impl Staging {
             }
         }
         Ok(names)
+    }
+
+    /// Whether a host has a vCard, or a PEP or pubsub node that anybody may read.
+    pub fn has_open_profiles(&self, host: &str) -> Result<bool, Error> {
+        let sql = "SELECT json FROM owner CROSS JOIN record ON owner = id WHERE host = ? AND NOT is_room AND kind IN (?, ?)";
+        let mut query = self.db.prepare(sql)?;
+        let values = params![host, Kind::VCard as u8, Kind::Node as u8];
+        for json in query.query_map(values, |row| row.get::<_, String>(0))? {
+            let record: Record = serde_json::from_str(&json?)?;
+            let Record::Node(node) = record else {
+                return Ok(true);
+            };
+            let model = node.config.get("pubsub#access_model");
+            if model.is_some_and(|values| *values == ["open"]) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
