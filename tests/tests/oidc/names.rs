@@ -1,7 +1,7 @@
 //! Which first sign-ins may claim an account or a name. Accounts that leave `local_accounts` stand for those of a host that
 //! switches to the provider.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use eider_tests::harness::{Kind, OidcProvider, Server};
 use eider_tests::scripts::client::TIMEOUT;
 use serde_json::json;
@@ -45,6 +45,11 @@ async fn neither_a_reused_name_nor_a_rename_claims_an_account() -> Result<()> {
     signs_in("dora", 200).await?;
     database.execute("DELETE FROM meta WHERE key LIKE '%/old-provider'", [])?;
     signs_in("carl", 403).await?;
+    // An open offer is renewed. Emil's account waits without a limit, and gets none.
+    for (name, outcome) in [("anna", "rebound: 1"), ("emil", "rebound: 0")] {
+        let printed = run(&server, &format!("user rebind {name}@localhost"), "").await?;
+        ensure!(printed.contains(outcome), "{name}: {printed}");
+    }
     signs_in("anna", 200).await?;
 
     let expire = "UPDATE meta SET value = zeroblob(8) WHERE key LIKE 'name/localhost/offered/%'";
@@ -66,6 +71,8 @@ async fn neither_a_reused_name_nor_a_rename_claims_an_account() -> Result<()> {
     let renamed = json!({ "subject": "carl", "preferred_username": "carla" });
     provider.command("describe", renamed)?;
     signs_in("carl", 403).await?;
+    run(&server, "user rebind carl@localhost", "").await?;
+    signs_in("carl", 200).await?;
     signs_in("emil", 200).await?;
     signs_in("boss", 200).await
 }

@@ -82,9 +82,10 @@ impl Rebinding<'_> {
         };
         let (storage, id, status) = (context.storage(), stored.id, &stored.status);
         let is_waiting = self_named::awaits_rebind(storage, &account, id, status).await?;
-        let is_closed = has_lapsed(status)
-            || unclaimed::needs_offer(storage, source.kind, &account.host, id, status).await?;
-        if new == status.subject && !is_waiting && !is_closed {
+        let offered =
+            unclaimed::offered_at(storage, source.kind, &account.host, id, status).await?;
+        let needs_renewal = has_lapsed(status) || offered.is_some();
+        if new == status.subject && !is_waiting && !needs_renewal {
             self.counts.unchanged += 1;
             return Ok(());
         }

@@ -7,7 +7,9 @@
 use eider_base::clock;
 use eider_config::Config;
 use eider_config::sources::SourceKind;
-use eider_storage::{AccountId, AccountSource, AccountStatus, DisabledBy, Error, Storage};
+use eider_storage::{
+    AccountId, AccountSource, AccountStatus, DisabledBy, Error, Storage, Timestamp,
+};
 
 use super::binding::own_subject;
 use crate::account::changes::{Account, time_of};
@@ -35,30 +37,42 @@ pub async fn offer(storage: &dyn Storage, host: &str, id: AccountId) -> Result<(
     storage.meta_set(&offered_key(host, id), &now).await
 }
 
-/// Whether this is an unbound account that no sign-in may claim until an administrator offers it.
+/// When an unbound account was last offered, which is time zero if it has yet to be. `None` if the account needs no offer.
 ///
 /// # Errors
 /// If the database fails.
-pub async fn needs_offer(
+pub async fn offered_at(
+    storage: &dyn Storage,
+    kind: SourceKind,
+    host: &str,
+    id: AccountId,
+    status: &AccountStatus,
+) -> Result<Option<Timestamp>, Error> {
+    if kind != SourceKind::Oidc || status.subject.is_some() {
+        return Ok(None);
+    }
+
+    let mut stored = storage.meta_get(&offered_key(host, id)).await?;
+    if stored.is_none() {
+        if status.source == AccountSource::Oidc || status.disabled_by != Some(DisabledBy::Source) {
+            return Ok(None);
+        }
+        stored = storage.meta_get(&old_provider_key(host)).await?;
+    }
+    Ok(Some(stored.and_then(time_of).unwrap_or(Timestamp(0))))
+}
+
+/// Whether this is an unbound account that no sign-in may claim until an administrator offers it.
+pub(super) async fn needs_offer(
     storage: &dyn Storage,
     kind: SourceKind,
     host: &str,
     id: AccountId,
     status: &AccountStatus,
 ) -> Result<bool, Error> {
-    if kind != SourceKind::Oidc || status.subject.is_some() {
-        return Ok(false);
-    }
-
-    let mut offered_at = storage.meta_get(&offered_key(host, id)).await?;
-    if offered_at.is_none() {
-        if status.source == AccountSource::Oidc || status.disabled_by != Some(DisabledBy::Source) {
-            return Ok(false);
-        }
-        offered_at = storage.meta_get(&old_provider_key(host)).await?;
-    }
+    let offered = offered_at(storage, kind, host, id, status).await?;
     let limit = clock::timestamp().minus_seconds(OFFER_SECONDS);
-    Ok(offered_at.and_then(time_of).is_none_or(|at| at <= limit))
+    Ok(offered.is_some_and(|at| at <= limit))
 }
 
 /// Why somebody who already has an account under another name may not sign in as `account`. `status` is that of `account`, if it
