@@ -20,6 +20,7 @@ use rusqlite::Connection;
 
 use crate::backup_file::{self, BackupFile};
 use crate::damage::check_all_read;
+use crate::invitations::named_by::OLD_ACCOUNTS_KEY;
 use crate::postgres::archive_databases::snapshot::MovedRows;
 use crate::postgres::damage::{DAMAGE_KEY, check_no_recorded_loss, count_rows};
 use crate::postgres::pool::PooledConnection;
@@ -55,7 +56,7 @@ const _: () = assert!(postgres_migrate::NEWEST == sqlite_migrate::NEWEST);
 /// clock was ahead.
 const RESTORE_ADVANCE: i64 = 1 << 32;
 
-/// The schema whose migration writes [`UNRECORDED`]. It finds no accounts in the empty target of a copy.
+/// The schema whose migration writes [`UNRECORDED`] and [`OLD_ACCOUNTS_KEY`]. It finds no accounts in the empty target of a copy.
 const FIRST_RECORDING_SCHEMA: i64 = 49;
 
 /// The current time in microseconds, in the SQL of a database's engine.
@@ -64,6 +65,26 @@ fn now_in(database: &Config) -> &'static str {
         Config::Sqlite(_) => "(unixepoch() * 1000000)",
         Config::Postgres(_) => NOW_US,
     }
+}
+
+/// The statements that store what the migration to [`FIRST_RECORDING_SCHEMA`] derives from the accounts.
+fn unrecorded_times(database: &Config) -> [String; 2] {
+    // SQLite's time is rounded down to a second.
+    let now = format!("{} + 1000000", now_in(database));
+    let digits = match database {
+        Config::Sqlite(_) => "CAST(created_at AS BLOB)",
+        Config::Postgres(_) => "convert_to(CAST(created_at AS text), 'UTF8')",
+    };
+    [
+        format!(
+            "INSERT INTO revocation (subject, at) SELECT '{UNRECORDED}', last_login FROM account
+             WHERE last_login <= {now} ORDER BY last_login DESC LIMIT 1"
+        ),
+        format!(
+            "INSERT INTO meta (key, value) SELECT '{OLD_ACCOUNTS_KEY}', {digits} FROM account
+             WHERE created_at <= {now} ORDER BY created_at DESC LIMIT 1"
+        ),
+    ]
 }
 
 /// Copies a database into another, which must be empty or hold an unfinished copy of the same source. No server may use either.
@@ -87,12 +108,7 @@ async fn copy_and_finish(
     let mut target = Side::target(to).await?;
     let mut final_statements = final_statements.to_vec();
     if source.schema().await? < FIRST_RECORDING_SCHEMA {
-        // SQLite's time is rounded down to a second.
-        final_statements.push(format!(
-            "INSERT INTO revocation (subject, at) SELECT '{UNRECORDED}', last_login FROM account
-             WHERE last_login <= {} + 1000000 ORDER BY last_login DESC LIMIT 1",
-            now_in(to)
-        ));
+        final_statements.extend(unrecorded_times(to));
     }
 
     let source_name = name(from);

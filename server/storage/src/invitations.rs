@@ -5,8 +5,8 @@
 //! once no roster change is left to make, which is at once if there is no inviter. The column `kind` has the number of an
 //! `InvitationKind`.
 //!
-//! A link with an inviter can have several uses. Each but the last gets a *use row*, which looks like a used invitation for one
-//! person. It is pending by itself, and still counts against the inviter's limit after the link has been revoked.
+//! A link can have several uses. Each but the last gets a *use row*, which looks like a used invitation for one person. If the
+//! link has an inviter, the row is pending by itself, and still counts against her limit after the link has been revoked.
 //!
 //! The removal or ban of a room's member *closes* the room's links, because she could use them with another account: it clears
 //! their column `room`. It also adds finished use rows, which have no account and count against nobody's limit. One keeps her from
@@ -14,7 +14,9 @@
 //!
 //! A link into a shared group is *paused* instead, because the account that it would create needs the group's contact policy. It
 //! then has a finished *pause row*, until it is adopted. A link for a given name was not handed to the others, and is never paused.
+//! A link is also paused when one of its groups is removed, or when an account that has used it is disabled or removed.
 
+pub(crate) mod named_by;
 pub(crate) mod pauses;
 mod resets;
 
@@ -28,9 +30,7 @@ use crate::account_status::group_policy;
 use crate::groups::split_names;
 use crate::sql::{Dialect, Row, Sql, Statement, Transaction, statement};
 use crate::tables::{Cell, row_digest};
-use crate::{
-    AccountId, Cause, Creator, Credentials, Error, HookEvent, NamedBy, Timestamp, UNRECORDED,
-};
+use crate::{AccountId, Cause, Creator, Credentials, Error, HookEvent, NamedBy, Timestamp};
 
 /// What an invitation's token allows. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,14 +130,15 @@ macro_rules! places_taken {
 pub(crate) use places_taken;
 
 /// Inserts the use row `$2`, with this state, for the invitee `$3` of the link `$1`. It follows the update that has taken the
-/// use, and does nothing if that was the last one.
+/// use, and does nothing if that was the last one. Without an inviter the row is finished at once, and a name may come again.
 macro_rules! add_use_row {
     ($state:literal) => {
         concat!(
             "INSERT INTO invitation (id, kind, host, account, inviter, created_at, expires_at, state, contact, room)
-             SELECT $2, kind, host, account, inviter, created_at, expires_at, ",
+             SELECT $2, kind, host, account, inviter, created_at, expires_at, CASE WHEN inviter IS NULL THEN 3 ELSE ",
             $state,
-            ", $3, room FROM invitation WHERE id = $1 AND inviter IS NOT NULL AND state = 0"
+            " END, CASE WHEN inviter IS NOT NULL THEN $3 END, room FROM invitation WHERE id = $1 AND state = 0
+             AND (inviter IS NOT NULL OR NOT EXISTS (SELECT 1 FROM invitation u WHERE u.id = $2))"
         )
     };
 }
@@ -301,23 +302,7 @@ pub trait Invitations: Sql {
         &self,
         accounts: &[AccountId],
     ) -> Result<BTreeMap<AccountId, NamedBy>, Error> {
-        let sql = format!(
-            "SELECT id,
-                 new_since IS NOT NULL OR EXISTS (SELECT 1 FROM meta WHERE key = 'name/' || a.host || '/chosen/' || a.id),
-                 EXISTS (SELECT 1 FROM revocation WHERE subject = $2 AND at >= a.created_at)
-             FROM account a WHERE id {}",
-            self.dialect().is_among("$1")
-        );
-        let rows = self.select(statement!(sql, accounts, UNRECORDED)).await?;
-        let found: Vec<(AccountId, NamedBy)> = rows.all(|row| {
-            let named_by = match (row.get::<bool>(1)?, row.get::<bool>(2)?) {
-                (true, _) => NamedBy::User,
-                (false, true) => NamedBy::Unknown,
-                (false, false) => NamedBy::Administrator,
-            };
-            Ok((row.get(0)?, named_by))
-        })?;
-        Ok(BTreeMap::from_iter(found))
+        named_by::read(self, accounts).await
     }
 
     /// Deletes an unused invitation of this host, or of any. Returns false if there is none.
@@ -445,7 +430,8 @@ pub trait Invitations: Sql {
         self.execute(query).await.map(drop)
     }
 
-    /// Closes the links into an account's rooms and pauses those into its groups, because it is about to be disabled or removed.
+    /// Closes the links into an account's rooms, because it is about to be disabled or removed. Pauses the links into its groups,
+    /// and those that it has used.
     async fn invitation_exclude_account(
         &self,
         account: AccountId,
@@ -461,7 +447,7 @@ pub trait Invitations: Sql {
         self.transact(Transaction::of(statements)).await.map(drop)
     }
 
-    /// Whether a removal from one of its groups has paused a link.
+    /// Whether a link has a pause row.
     async fn invitation_is_paused(&self, id: &str) -> Result<bool, Error> {
         let query = statement!("SELECT 1 FROM invitation WHERE id = $1", pause_row_id(id));
         Ok(!self.select(query).await?.is_empty())

@@ -146,6 +146,7 @@ pub const META_KEYS: &[MetaKey] = &[
     MetaKey::of_server("name_salt"),
     MetaKey::of_server("name_taken/"),
     MetaKey::of_server("occupant_id_key"),
+    MetaKey::of_server("old_accounts_until"),
     MetaKey::of_server("old_listings"),
     MetaKey::of_server("old_release_ran"),
     MetaKey::of_server("old_retractions"),

@@ -391,6 +391,7 @@ async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
     }
     let rows = "PRAGMA user_version = 47;
         INSERT INTO account (id, host, localpart, credentials, created_at, last_login) VALUES (7, 'h', 'a', x'00000000', 1, 2);
+        INSERT INTO account (id, host, localpart, credentials, created_at) VALUES (8, 'h', 'later', x'00000000', 3);
         INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
         VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
         INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report;
@@ -409,8 +410,10 @@ async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
     copying.expect("copies");
     for config in [restored, copied, old] {
         let s = eider_storage::open(&config).await.expect("opens");
-        let named_by = s.account_named_by(&[AccountId(7)]).await.unwrap();
-        assert_eq!(named_by[&AccountId(7)], eider_storage::NamedBy::Unknown);
+        for id in [AccountId(7), AccountId(8)] {
+            let named_by = s.account_named_by(&[id]).await.unwrap();
+            assert_eq!(named_by[&id], eider_storage::NamedBy::Unknown);
+        }
         assert_eq!(s.report_copies("open").await.unwrap().len(), 1);
         assert!(s.report_copies("closed").await.unwrap().is_empty());
         for (id, evidence) in [("open", "<forwarded/>"), ("closed", "")] {
