@@ -116,6 +116,15 @@ async fn an_invitation_is_paused_by_a_removal_from_its_group() -> Result<()> {
             .iter()
             .any(|one| one["id"] == id && one["paused"].is_null())
     );
+
+    let plain = link(&server, &["invite", "--uses", "30"])?;
+    post(&server, &plain, &form).await?.expect(200, &[]);
+    run(&server, "user disable other.name@localhost", "").await?;
+    get(&server, &plain, "").await?.expect(404, &[]);
+
+    let shared = invite("--uses 30")?;
+    run(&server, "group remove Team@localhost", "").await?;
+    get(&server, &shared, "").await?.expect(404, &[]);
     Ok(())
 }
 

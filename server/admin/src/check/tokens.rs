@@ -32,7 +32,7 @@ const LINKS_PAUSED: Kind = Kind {
     id: "invitations-paused",
     severity: Severity::Note,
     symptom: Symptom::Authentication,
-    what: "invitations or password reset links are paused ({count}), because their creators have lost the right to them",
+    what: "invitations or password reset links are paused ({count}), after a removal or because their creators have lost a right",
     effect: "people who have received these links cannot use them",
     remedy: "see `eider invite list`, and run `eider invite adopt ID` for each link that should work again",
 };

@@ -65,7 +65,7 @@ pub enum GrantProblem {
         "it is, or comes from, a token with more scopes, hosts or time than its declared creator has now"
     )]
     Narrowed,
-    #[error("somebody who may have the link was removed from its group")]
+    #[error("somebody who may have the link was removed or disabled, or its group was removed")]
     MemberRemoved,
     #[error("a member of its room is suspended by her account source, so create a new link")]
     MemberSuspended,

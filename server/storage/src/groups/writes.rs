@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::codec::{encode_strings, random_hex};
+use crate::invitations::pauses;
 use crate::revocations::record_viewers;
 use crate::sql::{Dialect, Statement, Transaction, statement};
 use crate::{ContactPolicy, SharedGroup};
@@ -60,6 +61,8 @@ pub(super) fn put(
 ) -> Transaction {
     let Some(group) = group else {
         let mut statements = locks(dialect, host, name, &[]);
+        // The group's links would otherwise go on creating accounts, without its contact policy.
+        statements.push(pauses::of_group(host, name));
         statements.extend(REMOVE.map(|sql| statement!(sql, host, name)));
         return Transaction::of(statements);
     };

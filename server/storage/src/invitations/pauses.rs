@@ -1,6 +1,6 @@
 //! The statements that find the links by which a removed member could return, and add their pause rows.
 
-use super::closing;
+use super::{closing, use_row_id};
 use crate::sql::{Dialect, Sql, Statement, statement};
 use crate::{AccountId, Error, Timestamp};
 
@@ -34,12 +34,17 @@ pub(super) fn pause_row_id(link: &str) -> String {
     format!("{link}{SUFFIX}")
 }
 
+/// Pauses the links `i` into the groups `g` that meet a condition.
 fn pause(joins: &str, condition: &str) -> String {
+    let tables = format!("invitation_group g JOIN invitation i ON i.id = g.invitation {joins}");
+    pause_from(&tables, condition)
+}
+
+fn pause_from(tables: &str, condition: &str) -> String {
     format!(
         "INSERT INTO invitation (id, kind, host, created_at, expires_at, state)
          SELECT DISTINCT i.id || '{SUFFIX}', i.kind, i.host, i.created_at, i.expires_at, 3
-         FROM invitation_group g JOIN invitation i ON i.id = g.invitation {joins}
-         WHERE i.state = 0 AND i.localpart IS NULL AND {condition} ON CONFLICT DO NOTHING"
+         FROM {tables} WHERE i.state = 0 AND i.localpart IS NULL AND {condition} ON CONFLICT DO NOTHING"
     )
 }
 
@@ -95,6 +100,11 @@ pub(crate) async fn account_exclusion<S: Sql + ?Sized>(
     for (room, newest) in rooms.all(|row| Ok((row.get(0)?, row.get(1)?)))? {
         statements.extend(closing(room, newest));
     }
+
+    let address = "SELECT localpart || '@' || host FROM account WHERE id = $1";
+    let found = sql.select(statement!(address, account)).await?;
+    let jid: Option<String> = found.first(|row| row.get(0))?;
+    statements.extend(jid.map(|jid| used_by(&jid, links)));
     Ok(statements)
 }
 
@@ -124,6 +134,15 @@ pub(super) async fn ban_exclusion<S: Sql + ?Sized>(
 fn of_account(account: AccountId, links: KnownLinks) -> Statement {
     let condition = format!("a.id = $1 AND {}", links.condition());
     statement!(pause(MEMBERS, &condition), account)
+}
+
+/// A removal from a room adds rows with the ids of use rows. They stand for no use, and lack the inviter of their link.
+fn used_by(jid: &str, links: KnownLinks) -> Statement {
+    let condition = format!(
+        "{} AND EXISTS (SELECT 1 FROM invitation u WHERE u.id = i.id || $1 AND (u.inviter IS NOT NULL OR i.inviter IS NULL))",
+        links.condition()
+    );
+    statement!(pause_from("invitation i", &condition), use_row_id("", jid))
 }
 
 /// Selects the account's rooms that have such a link, each with the creation time of the newest.

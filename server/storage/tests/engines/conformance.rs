@@ -207,6 +207,7 @@ macro_rules! conformance {
             invitations::invitations_of_an_inviter_are_limited, invitations::invitations_depend_on_their_account,
             invitations::a_link_is_deleted_with_its_creator, invitations::an_invitee_inherits_the_contact_policy,
             invitations::an_exclusion_covers_the_earlier_links_of_one_room,
+            invitations::an_exclusion_pauses_the_links_that_an_account_has_used,
             invitations::each_use_of_a_link_is_pending_by_itself, invitations::each_person_of_a_link_counts_against_the_limit,
             invitations::a_token_works_once_and_only_for_its_purpose, invitations::a_creators_reset_links_for_used_accounts_are_revoked,
             imports::imported_history_precedes_live_rows, imports::import_marks_are_removed_with_their_owner,

@@ -37,7 +37,7 @@ impl<'a> LinkCheck<'a> {
         &mut self,
         link: &InvitationRecord,
     ) -> Result<Option<GrantProblem>, Error> {
-        if !link.terms.groups.is_empty() && self.storage.invitation_is_paused(&link.id).await? {
+        if link.localpart.is_none() && self.storage.invitation_is_paused(&link.id).await? {
             return Ok(Some(GrantProblem::MemberRemoved));
         }
         if self.precedes_suspension(link).await? {

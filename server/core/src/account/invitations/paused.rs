@@ -1,4 +1,4 @@
-//! Tells a link's creator when somebody first tries it after a removal from its group has paused it.
+//! Tells a link's creator when somebody first tries it after a removal has paused it.
 
 use eider_base::clock;
 use eider_storage::{Error, InvitationRecord};
@@ -9,11 +9,16 @@ use eider_xmpp::stanza::Stanza;
 use super::Invitations;
 
 fn notice(link: &InvitationRecord, to: &str) -> Stanza {
-    let (id, groups) = (&link.id, link.terms.groups.join(", "));
+    let id = &link.id;
+    let target = if link.terms.groups.is_empty() {
+        String::new()
+    } else {
+        format!(" for \"{}\"", link.terms.groups.join(", "))
+    };
     let text = format!(
-        "Somebody has tried your invitation link for \"{groups}\". It is paused, because a member has been removed since you \
-         created it, and could return with another account. Give the others a new link. An administrator can also resume it \
-         with `eider invite adopt {id}`."
+        "Somebody has tried your invitation link{target}. It is paused, because its group has been removed, or because somebody \
+         who may have the link has been removed or disabled, and could return with another account. Give the others a new link. \
+         An administrator can also resume it with `eider invite adopt {id}`."
     );
     let message = Element::new("message", ns::CLIENT)
         .with_attr("type", "chat")
@@ -39,7 +44,7 @@ impl Invitations {
 
         tracing::warn!(
             id,
-            "somebody has tried an invitation that is paused, because a member was removed from its group"
+            "somebody has tried an invitation that a removal has paused"
         );
         let creator = link.creator.as_ref().filter(|one| one.account.is_some());
         let recipient = creator.map(|one| &one.name).or(link.inviter.as_ref());

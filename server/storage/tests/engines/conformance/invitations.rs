@@ -4,7 +4,7 @@
 
 use eider_storage::{
     ApiToken, Cause, ContactPolicy, Creator, Error, Expect, InvitationKind, InvitationLimit,
-    InvitationRecord, InvitationTerms, PendingContact, RosterItem, StatusUpdate,
+    InvitationRecord, InvitationTerms, KnownLinks, PendingContact, RosterItem, StatusUpdate,
 };
 
 use super::*;
@@ -242,6 +242,34 @@ pub async fn an_exclusion_covers_the_earlier_links_of_one_room(bench: &mut Bench
     let pending = s.invitation_pending(9).await.unwrap();
     let rooms = Vec::from_iter(pending.iter().filter_map(|one| one.room));
     assert_eq!(rooms, [AccountId(2)]);
+}
+
+pub async fn an_exclusion_pauses_the_links_that_an_account_has_used(bench: &mut Bench) {
+    let s = &bench.storage;
+    let alice = account(s, "alice").await;
+    let plain = InvitationRecord {
+        kind: InvitationKind::Account,
+        account: None,
+        inviter: None,
+        ..for_several("plain", alice, 3)
+    };
+    let mut unused = for_several("unused", alice, 3);
+    unused.terms.room = Some(AccountId(1));
+    for link in [plain, unused, for_several("contact", alice, 3)] {
+        add(s, &link).await;
+    }
+    assert!(register(s, "plain", "bob").await.unwrap());
+    assert_eq!(s.invitation_pending(9).await.unwrap(), []);
+    let jid = "bob@example.org";
+    assert!(s.invitation_subscribe("contact", alice, jid).await.unwrap());
+    s.invitation_exclude(AccountId(1), &[jid]).await.unwrap();
+
+    let bob = s.account_show(HOST, "bob").await.unwrap().unwrap().id;
+    let excluded = s.invitation_exclude_account(bob, KnownLinks::All);
+    excluded.await.unwrap();
+    for (id, is_paused) in [("plain", true), ("contact", true), ("unused", false)] {
+        assert_eq!(s.invitation_is_paused(id).await.unwrap(), is_paused, "{id}");
+    }
 }
 
 pub async fn each_use_of_a_link_is_pending_by_itself(bench: &mut Bench) {
