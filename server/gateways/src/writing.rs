@@ -91,13 +91,7 @@ impl<'a> Writing<'a> {
             tokio::select! {
                 () = self.connection.wake.notified() => {}
                 Ok(()) = changes.changed() => {}
-                () = self.connection.answered.notified() => {
-                    // After this connection's first answer, record for all connections that the component answers pings.
-                    if self.answers_pings.replace(true) != Some(true) {
-                        self.gateway.note_pong();
-                    }
-                    self.confirm_up_to_ping();
-                }
+                () = self.connection.answered.notified() => self.on_pong(),
                 () = sleep_until(wake_at) => {
                     if let Err(end) = self.check_answer_timeout(&config) {
                         return end;
@@ -179,18 +173,20 @@ impl<'a> Writing<'a> {
             if timeout(STOP_SILENCE_TIMEOUT, answered).await.is_err() {
                 return;
             }
-            self.confirm_up_to_ping();
+            self.on_pong();
         }
     }
 
     /// Unregisters the connection. Returns the stanzas that have broken too many connections, which the caller must bounce.
     pub fn leave(mut self, end: &StreamEnd) -> Vec<QueuedStanza> {
-        if matches!(end, StreamEnd::Closed) {
-            // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way.
+        if self.written_before_ping.is_some() && self.connection.ping_id.lock().is_none() {
+            // The answer arrived just before the stream ended, and `run` has not processed it yet.
+            self.on_pong();
+        }
+        // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way. A gateway that is exiting may not, so
+        // this is relied on only if there is no better confirmation.
+        if matches!(end, StreamEnd::Closed) && !self.is_known_to_answer() {
             self.confirm(self.written);
-        } else if self.connection.ping_id.lock().is_none() {
-            // No ping is unanswered. If the answer arrived just before the stream ended, `run` has not processed it yet.
-            self.confirm_up_to_ping();
         }
         // A stanza with `breaks` above 0 is a suspect. Only the oldest are marked, because resending singly is slow.
         for written in self.unconfirmed.iter_mut().take(SUSPECTS) {
@@ -348,7 +344,7 @@ impl<'a> Writing<'a> {
         if is_answered || self.last_pinged.elapsed() < time_limit {
             return Ok(());
         }
-        if self.answers_pings == Some(true) || self.gateway.answers_pings() {
+        if self.is_known_to_answer() {
             return Err(timeout_error(
                 "a ping was not answered within federation.ping_timeout_seconds",
             ));
@@ -358,6 +354,19 @@ impl<'a> Writing<'a> {
         *self.connection.ping_id.lock() = None;
         self.confirm_up_to_ping();
         Ok(())
+    }
+
+    /// Whether the component has answered a ping, on this connection or on another one.
+    fn is_known_to_answer(&self) -> bool {
+        self.answers_pings == Some(true) || self.gateway.answers_pings()
+    }
+
+    fn on_pong(&mut self) {
+        // After this connection's first answer, record for all connections that the component answers pings.
+        if self.answers_pings.replace(true) != Some(true) {
+            self.gateway.note_pong();
+        }
+        self.confirm_up_to_ping();
     }
 
     fn confirm_up_to_ping(&mut self) {
