@@ -1,5 +1,6 @@
 //! XEP-0198: Stream Management. Keeps the counters and the queue of unacknowledged stanzas. It does no I/O.
 
+mod quotations;
 mod retraction;
 
 use std::collections::VecDeque;
@@ -13,7 +14,7 @@ use eider_xmpp::jid::Jid;
 use eider_xmpp::ns;
 use eider_xmpp::payload::delay::Delay;
 use eider_xmpp::stanza::{Kind, Stanza};
-pub(crate) use retraction::unwrapped;
+pub(crate) use quotations::{DeletedMessages, content};
 
 /// The client's `h` is beyond what was sent (XEP-0198 §4).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

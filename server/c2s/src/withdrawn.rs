@@ -11,12 +11,11 @@ use eider_core::messages::versions::Version;
 use eider_core::messages::withdrawn::Withdrawn;
 use eider_storage::{AccountId, ArchivedRow, Error, Position};
 use eider_xmpp::jid::BareJid;
-use eider_xmpp::payload::muc::sub;
 use eider_xmpp::payload::{retraction, stanza_id};
 use eider_xmpp::stanza::{Kind, MessageType, Stanza};
 
 use crate::session::SessionParts;
-use crate::stream_management::unwrapped;
+use crate::stream_management::content;
 
 /// A queued message that an archive has had.
 pub(crate) struct Archived {
@@ -31,7 +30,7 @@ impl Archived {
         if stanza.kind() != Kind::Message {
             return None;
         }
-        let message = sub::unwrap(stanza).unwrap_or_else(|| unwrapped(stanza));
+        let message = content(stanza);
         if retraction::target(&message).is_some() || retraction::is_tombstone(&message) {
             return None;
         }

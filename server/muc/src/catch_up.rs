@@ -16,10 +16,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use eider_base::{retry, tasks};
+use eider_core::messages::quotations;
 use eider_core::sessions::SessionHandle;
 use eider_core::sessions::mailbox::{Delivery, Refused};
 use eider_storage::{
-    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position, Storage,
+    AccountId, ArchiveFilter, ArchivedRow, Direction, Error, PageRequest, Position,
 };
 use eider_xmpp::jid::Jid;
 use eider_xmpp::stanza::Stanza;
@@ -29,6 +30,7 @@ use crate::delivery::Undelivered;
 use crate::presence::not_joined_presence;
 use crate::read_position::{DeliveryState, ReadPosition};
 use crate::room::{Effects, Event, Frame};
+use crate::service::Shared;
 use crate::task::{Job, RoomState, Task, Work};
 
 /// Maximum number of messages and bytes in one page read from the archive.
@@ -58,10 +60,11 @@ enum CatchUp {
 
 /// Reads the page of the room's archive that follows `after`.
 pub(crate) async fn read(
-    storage: &dyn Storage,
+    shared: &Shared,
     room: AccountId,
     after: Position,
 ) -> Result<MissedPage, Error> {
+    let storage = &*shared.storage;
     let page = PageRequest {
         direction: Direction::Forward,
         anchor: Some(after),
@@ -69,7 +72,7 @@ pub(crate) async fn read(
         bytes_max: PAGE_BYTES,
         count_max: 0,
     };
-    let rows = storage
+    let mut rows = storage
         .archive_query(room, &ArchiveFilter::default(), &page)
         .await?
         .rows;
@@ -90,6 +93,7 @@ pub(crate) async fn read(
     } else {
         Position::default()
     };
+    quotations::remove_deleted(storage, &shared.ids.messages, room, &mut rows).await;
     Ok(MissedPage {
         rows,
         floor,
@@ -331,7 +335,7 @@ impl Task {
                 tokio::time::sleep(pause).await;
                 to.mailbox.half_empty().await;
                 loop {
-                    match read(&*shared.storage, id, Position(read_position.position)).await {
+                    match read(&shared, id, Position(read_position.position)).await {
                         Ok(missed) => return Work::Read(to.clone(), missed),
                         Err(error) if !retry::should_retry("read missed room messages", &error) => {
                             return Work::Event(Event::Lost(to.clone()));

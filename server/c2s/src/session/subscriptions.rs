@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Session, SessionParts};
+use crate::stream_management::DeletedMessages;
 use crate::withdrawn::{self, Archived};
 
 /// How long a resumption waits to learn which queued messages were deleted. After that, the client has to log in again.
@@ -120,17 +121,33 @@ impl Session {
         queue.chain(behind).filter_map(archived).collect()
     }
 
-    /// Empties the queued messages with these stanza-ids. They stay in the queue, because its counters include them.
+    /// Empties the queued messages with these stanza-ids, and removes their quotations from the queued replies. They stay in the
+    /// queue, because its counters include them.
     pub(super) fn empty_deleted(&mut self, ids: &HashSet<String>) {
-        let Some(sm) = self.sm.as_mut().filter(|_| !ids.is_empty()) else {
+        let Some(sm) = self.sm.as_mut() else {
             return;
         };
         let account = &self.handle.bare;
-        let emptied = |stanza: &Stanza| {
-            let is_deleted = ids.contains(&Archived::of(stanza, account)?.id);
-            is_deleted.then(|| stanza.rewrite().strip(&|_| true).build())
+        let is_deleted = |stanza: &Stanza| {
+            Archived::of(stanza, account).is_some_and(|archived| ids.contains(&archived.id))
         };
+        let queue = sm.unacknowledged().iter().map(|sent| &sent.bytes);
+        let behind = self.behind_catch_up.iter().filter_map(|one| match one {
+            Queued::Stanza(delivery) => Some(delivery.stanza.as_bytes()),
+            Queued::Owed(_) => None,
+        });
+        let deleted = DeletedMessages::among(queue.chain(behind), is_deleted);
+        if ids.is_empty() && deleted.is_empty() {
+            return;
+        }
 
+        let emptied = |stanza: &Stanza| {
+            if is_deleted(stanza) {
+                Some(stanza.rewrite().strip(&|_| true).build())
+            } else {
+                deleted.without_quotation(stanza)
+            }
+        };
         sm.replace_queued(emptied);
         for queued in &mut self.behind_catch_up {
             if let Queued::Stanza(delivery) = queued

@@ -8,7 +8,7 @@ use eider_xmpp::ns;
 use eider_xmpp::payload::{carbons, retraction};
 use eider_xmpp::stanza::{MessageType, Stanza};
 
-use super::{Sent, StreamManagement};
+use super::{DeletedMessages, Sent, StreamManagement};
 
 /// The most retractions that one resumption applies, because each searches the queue.
 const RETRACTIONS_MAX: usize = 100;
@@ -21,7 +21,7 @@ struct Queued {
 }
 
 /// The message inside a carbon copy, or else the stanza itself. The server removes the carbons that senders have forged.
-pub(crate) fn unwrapped(stanza: &Stanza) -> Stanza {
+pub(super) fn unwrapped(stanza: &Stanza) -> Stanza {
     let copied = || {
         let wrapper = stanza.children().find(carbons::is_wrapper)?.element();
         let forwarded = wrapper.child("forwarded", ns::FORWARD)?;
@@ -33,7 +33,7 @@ pub(crate) fn unwrapped(stanza: &Stanza) -> Stanza {
 }
 
 /// Puts `message` in the place of the one that [`unwrapped`] has found in `queued`.
-fn rewrapped(queued: &Stanza, message: Stanza) -> Stanza {
+pub(super) fn rewrapped(queued: &Stanza, message: Stanza) -> Stanza {
     match (queued.from(), queued.to()) {
         (Some(from), Some(to)) if queued.has("sent", ns::CARBONS) => {
             carbons::sent(&message, &from.bare(), to)
@@ -55,7 +55,7 @@ impl StreamManagement {
     }
 
     /// Applies the retractions in the queue before it is resent. They may have been written to a connection that was already dead,
-    /// or the queue may come from a mirror.
+    /// or the queue may come from a mirror. Replies lose their quotations of the retracted messages.
     pub(crate) fn apply_queued_retractions(&mut self) {
         // Nearly every queue has none, and need not be parsed.
         if !self
@@ -71,6 +71,12 @@ impl StreamManagement {
         let requests = (0..queued.len()).filter(is_request);
         for index in requests.take(RETRACTIONS_MAX) {
             self.empty_versions(&queued[index].message, &queued[..index]);
+        }
+
+        let tombstones =
+            DeletedMessages::among(self.queue.iter().map(|sent| &sent.bytes), |_| false);
+        if !tombstones.is_empty() {
+            self.replace_queued(|stanza| tombstones.without_quotation(stanza));
         }
     }
 

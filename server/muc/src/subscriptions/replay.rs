@@ -68,7 +68,7 @@ impl Task {
                 to.mailbox.half_empty().await;
                 // A permit that limits how many replays read the database at once.
                 let _turn = shared.turns.replaying.turn().await;
-                read(&*shared.storage, room, Position(after)).await.ok()
+                read(&shared, room, Position(after)).await.ok()
             };
             if let Some(missed) = shared.closing.run_until_cancelled(reading).await {
                 let page = Page {

@@ -1,5 +1,7 @@
 //! MUC/Sub, ejabberd's extension for taking part in a room without joining it: its nodes and its events.
 
+use std::ops::Range;
+
 use crate::element::Element;
 use crate::jid::BareJid;
 use crate::ns;
@@ -124,6 +126,20 @@ pub fn is_event(stanza: &Stanza) -> bool {
 
 /// The message inside a result of [`wrap`].
 pub fn unwrap(stanza: &Stanza) -> Option<Stanza> {
+    Stanza::parse_stored(stanza.as_bytes().slice(message_range(stanza)?)).ok()
+}
+
+/// A result of [`wrap`] with `message` in the place of its own. `None` for any other stanza.
+pub fn rewrap(stanza: &Stanza, message: &Stanza) -> Option<Stanza> {
+    let range = message_range(stanza)?;
+    let mut xml = stanza.as_bytes()[..range.start].to_vec();
+    message.write_with_ns(&mut xml, ns::CLIENT);
+    xml.extend_from_slice(&stanza.as_bytes()[range.end..]);
+    Stanza::parse_stored(xml.into()).ok()
+}
+
+/// Where the message is in the bytes of an event.
+fn message_range(stanza: &Stanza) -> Option<Range<usize>> {
     if !is_event(stanza) {
         return None;
     }
@@ -131,5 +147,7 @@ pub fn unwrap(stanza: &Stanza) -> Option<Stanza> {
     let content = event.strip_suffix(EVENT_END.as_bytes())?;
     // The message follows three start tags.
     let start = memchr::memchr_iter(b'<', content).nth(3)?;
-    Stanza::parse_stored(event.slice(start..content.len())).ok()
+    // The event follows the stanza's own start tag.
+    let offset = memchr::memchr_iter(b'<', stanza.as_bytes()).nth(1)?;
+    Some(offset + start..offset + content.len())
 }
