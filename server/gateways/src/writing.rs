@@ -183,8 +183,8 @@ impl<'a> Writing<'a> {
             // The answer arrived just before the stream ended, and `run` has not processed it yet.
             self.on_pong();
         }
-        // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way. A gateway that is exiting may not, so
-        // this is relied on only if there is no better confirmation.
+        // RFC 6120 §4.4: an entity that closes its stream still handles what is on its way. A gateway that is exiting may not,
+        // so this is relied on only if there is no better confirmation.
         if matches!(end, StreamEnd::Closed) && !self.is_known_to_answer() {
             self.confirm(self.written);
         }
