@@ -201,6 +201,7 @@ impl Eraser {
         self.storage
             .erasure_forget(&account.jid(), Cause::Request)
             .await?;
+        self.storage.revocation_drop_lists(&account.jid()).await?;
         self.storage
             .upload_end_kept(&account.jid(), Timestamp(i64::MAX), Cause::Request)
             .await?;

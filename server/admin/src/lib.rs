@@ -32,3 +32,5 @@ pub mod revocations;
 pub mod runtime;
 mod server_admins;
 pub mod socket;
+#[cfg(test)]
+mod test_database;

@@ -128,6 +128,7 @@ async fn apply_entries(
     let (mut lost, mut undone) = (Vec::new(), Vec::new());
     for history in entries.all.into_values() {
         applied.newest = applied.newest.max(Some(history.newest.at));
+        let history = history.without_removal();
         if !is_lost(&history.newest) {
             continue;
         }
@@ -237,6 +238,7 @@ fn can_be_given_back(access: &Access) -> bool {
             | Access::Destroyed
             | Access::Member { .. }
             | Access::Blocks(_)
+            | Access::Removed
             | Access::Contacts(_)
             | Access::Policy(_)
     )
@@ -504,6 +506,7 @@ fn write(file: File, entries: impl IntoIterator<Item = Entry>) -> io::Result<()>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_database::TestDatabase;
 
     fn forgotten(times: &[(String, Timestamp)]) -> Vec<&(String, Timestamp)> {
         let horizon = Horizon::of(times);
@@ -524,5 +527,27 @@ mod tests {
         let mut times = vec![(UNRECORDED.to_owned(), Timestamp(0))];
         times.extend((1..=500_001).map(|at| (format!("token {at}"), Timestamp(at))));
         assert_eq!(forgotten(&times), [&times[1]]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_removed_account_returns_with_its_newest_lists() {
+        let live = TestDatabase::open("eider-removed-lists").await;
+        let restored = TestDatabase::open("eider-restored-lists").await;
+        let (storage, directory) = (&*live.storage, &live.config.data_directory);
+        let changed = storage.privacy_set(live.anna, Some("{}"), &[], 0).await;
+        assert!(changed.unwrap());
+        rewrite(storage, directory).await.unwrap();
+
+        let kept = storage.revocation_keep_lists(live.anna, "anna@localhost");
+        kept.await.unwrap();
+        let removed = storage.account_remove(live.anna, &[], Cause::Request);
+        assert!(removed.await.unwrap());
+        rewrite(storage, directory).await.unwrap();
+
+        let applied = apply(&*restored.storage, &live.config, None).await.unwrap();
+        let expected = describe(Revoked::Blocks("anna@localhost".to_owned()));
+        assert!(applied.changes.contains(&expected), "{:?}", applied.changes);
+        live.remove().await;
+        restored.remove().await;
     }
 }

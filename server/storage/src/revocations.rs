@@ -3,7 +3,7 @@
 //! The table `revocation` records when a *subject* last changed. It does not say what changed. That is read from the subject's
 //! own rows, and a restored database is cut down to it. Triggers maintain the table, whichever code or version makes a change,
 //! except for the subjects `meta`, `logout`, `host`, `message`, `chat`, `cleared`, `viewers`, `autojoin` and `trust`, those of
-//! deleted files, details and pubsub content, and changes of roster groups. `subjects.rs` lists them all.
+//! deleted files, details and pubsub content, marks, and changes of roster groups. `subjects.rs` lists them all.
 
 mod access;
 mod accounts;
@@ -21,6 +21,7 @@ mod payloads;
 mod policies;
 mod poll;
 mod privacy_lists;
+mod removed;
 mod replaced;
 mod rooms;
 mod roster_groups;
@@ -175,6 +176,18 @@ pub trait Revocations: Sql {
     async fn revocation_of_subject(&self, room: AccountId) -> Result<(), Error> {
         let record = details::record_subject(self.dialect(), room);
         self.execute(record).await.map(drop)
+    }
+
+    /// Precedes an account's removal, so that the servers keep their copies of its block list and other privacy choices.
+    async fn revocation_keep_lists(&self, account: AccountId, address: &str) -> Result<(), Error> {
+        let mark = removed::keep_lists(self.dialect(), account, address);
+        self.execute(mark).await.map(drop)
+    }
+
+    /// Makes the servers drop those copies, for the erased bare JID or host `name`.
+    async fn revocation_drop_lists(&self, name: &str) -> Result<(), Error> {
+        let transaction = removed::drop_lists(self.dialect(), name);
+        self.transact(transaction.for_maintenance()).await.map(drop)
     }
 
     /// Whether the changes within `age` are exactly those with the `known` times, and whether the database still has the

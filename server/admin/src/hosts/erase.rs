@@ -41,6 +41,7 @@ pub(super) async fn run(context: &Context, host: &str) -> Result<(), Failure> {
         }
     }
     eraser.remove_accounts().await?;
+    storage.revocation_drop_lists(host).await?;
     loop {
         let services = storage.host_services(host, BATCH).await?;
         for service in &services {

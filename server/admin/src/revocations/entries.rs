@@ -53,18 +53,29 @@ impl History {
         })
     }
 
+    /// The history that counts for a restore, which brings a removed account back with its last lists.
+    pub fn without_removal(mut self) -> History {
+        if self.newest.access == Access::Removed
+            && let Some((at, access)) = self.earlier.pop_last()
+        {
+            self.newest.at = at;
+            self.newest.access = access;
+        }
+        self
+    }
+
     /// The first of two revocations with one time stays, because the second may have been read from a restored database.
     fn add(&mut self, mut other: Revocation) {
         if other.at > self.newest.at {
             other.inherit(&self.newest);
             std::mem::swap(&mut self.newest, &mut other);
         }
-        if other.at < self.newest.at && can_be_undone(&other) {
+        if other.at < self.newest.at && other.access != Access::Removed && can_be_undone(&other) {
             self.earlier.entry(other.at).or_insert(other.access);
         }
     }
 
-    /// Drops the revocations that were replaced before `since`, and the lists of a removed account. Returns the others.
+    /// Drops the revocations that were replaced before `since`, and the lists of an erased account. Returns the others.
     fn drop_outdated(&mut self, since: Timestamp) -> Vec<Candidate> {
         if self.newest.access == Access::Nothing {
             self.earlier
@@ -241,9 +252,21 @@ mod tests {
     }
 
     #[test]
-    fn the_lists_of_a_removed_account_are_dropped() {
+    fn the_last_lists_of_a_removed_account_count_for_30_days() {
+        let in_force = |now| {
+            let mut states = vec![(3, Access::Removed), (DAY, Access::Removed)];
+            states.extend(lists([1, 2]));
+            let history = rewritten("blocks 1 1", states, now).without_removal();
+            (history.newest.at.0, history.newest.access)
+        };
+        assert_eq!([in_force(30 * DAY)], lists([2])[..]);
+        assert_eq!(in_force(32 * DAY), (DAY, Access::Removed));
+    }
+
+    #[test]
+    fn the_lists_of_an_erased_account_are_dropped() {
         let mut states = lists([1, 2]);
-        states.push((3, Access::Nothing));
+        states.extend([(3, Access::Removed), (4, Access::Nothing)]);
         assert!(rewritten("blocks 1 1", states, DAY).earlier.is_empty());
     }
 

@@ -578,6 +578,7 @@ async fn change_stored(
         Change::Remove => {
             let id = id(storage, account).await?;
             prepare_logouts(storage, account, id).await?;
+            storage.revocation_keep_lists(id, &account.jid()).await?;
             let is_found = storage
                 .account_remove(id, events, Cause::Consequence)
                 .await?;

@@ -14,7 +14,7 @@ use crate::Timestamp;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
-    /// The API token, console session or link has ended, the file is deleted, the block list's account is gone, or the room
+    /// The API token, console session or link has ended, the file is deleted, the block list's account is erased, or the room
     /// has become temporary.
     Nothing,
     /// How often a link can be used after its next use.
@@ -48,6 +48,8 @@ pub enum Access {
     },
     /// The block list, privacy lists, roster groups, archive preferences and the listing in the user search, encrypted.
     Blocks(String),
+    /// The account of those lists is removed, so a restore applies their last state from before.
+    Removed,
     Contacts(FormerContacts),
     Policy(Policy),
     Retracted {

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::privacy_lists;
+use super::removed::has_kept_lists;
 use super::roster_groups::RosterGroups;
 use super::{Access, Age, FormerContacts, Plan, Revoked, SECRET_SALT_KEY, Stamp, digest_of, meta};
 use crate::codec::{decode_strings, encode_archive_preferences, encode_strings};
@@ -80,12 +81,15 @@ pub(super) fn decrypt<T: DeserializeOwned>(secret: &[u8], encrypted: &str) -> Op
     serde_json::from_slice(json).ok()
 }
 
-/// [`Access::Nothing`] for a removed account, which replaces the copy of its lists.
+/// [`Access::Nothing`] for an erased account, which replaces the copy of its lists.
 pub(super) async fn read_blocks<S: Sql + ?Sized>(
     sql: &S,
     account: Stamp,
 ) -> Result<Option<Access>, Error> {
     let Some(mut lists) = read_lists(sql, account).await? else {
+        if has_kept_lists(sql, account).await? {
+            return Ok(Some(Access::Removed));
+        }
         return Ok(Some(Access::Nothing));
     };
     let Some(secret) = meta(sql, SECRET_SALT_KEY).await? else {

@@ -11,6 +11,7 @@
 //! | `groups ACCOUNT` | An account's shared groups |
 //! | `viewers HOST ID` | Who sees a shared group |
 //! | `blocks ACCOUNT`, `contacts ACCOUNT` | An account's privacy choices with its roster groups, and its former contacts |
+//! | `kept blocks ACCOUNT DIGEST DIGEST` | A mark that an account with such choices is removed, and not erased |
 //! | `room ROOM`, `temporary ROOM` | A persistent or a temporary room, and its settings |
 //! | `address ROOM` | The address and the owner of a persistent room |
 //! | `autojoin ACCOUNT` | The rooms that an account's bookmarks join |
@@ -67,7 +68,7 @@ impl RevocationKind {
             }
             Some("address") => RevocationKind::RoomAddresses,
             Some("temporary") => RevocationKind::TemporaryRooms,
-            Some("blocks" | "contacts") => RevocationKind::Contacts,
+            Some("blocks" | "contacts" | "kept") => RevocationKind::Contacts,
             Some("message") => RevocationKind::Messages,
             Some("chat" | "cleared") => RevocationKind::Chats,
             Some("deleted" | "purged" | "item" | "profile" | "subject" | "report") => {
@@ -87,7 +88,7 @@ impl RevocationKind {
 
 /// Whether the subject's row may be deleted again. The time of any other subject only rises, until it is forgotten.
 pub fn is_temporary_mark(subject: &str) -> bool {
-    subject.starts_with("files ")
+    subject.starts_with("files ") || subject.starts_with("kept ")
 }
 
 pub(super) enum Subject<'a> {

@@ -1,6 +1,6 @@
 //! The list of erased accounts on either engine.
 
-use eider_storage::Cause;
+use eider_storage::{Access, Cause};
 
 use super::*;
 
@@ -29,4 +29,32 @@ pub async fn an_erasure_forgets_only_its_own_address(bench: &mut Bench) {
         .await
         .unwrap();
     assert_eq!(s.meta_get(key).await, Ok(None));
+
+    for (name, erased) in [("anna", "anna@example.org"), ("bert", "example.org")] {
+        only_an_erasure_drops_the_lists(s, name, erased).await;
+    }
+}
+
+async fn only_an_erasure_drops_the_lists(s: &Arc<dyn Storage>, name: &str, erased: &str) {
+    let id = account(s, name).await;
+    assert!(s.privacy_set(id, Some("{}"), &[], 0).await.unwrap());
+    let address = format!("{name}@example.org");
+    s.revocation_keep_lists(id, &address).await.unwrap();
+    assert!(s.account_remove(id, &[], Cause::Request).await.unwrap());
+
+    let start = format!("blocks {} ", id.0);
+    let recorded = async || {
+        let mut times = s.revocation_times(None).await.unwrap();
+        times.retain(|one| one.0.starts_with(&start));
+        let (subject, at) = times.pop().unwrap();
+        (s.revocation_access(&subject).await.unwrap(), at)
+    };
+    s.revocation_drop_lists("other@example.org").await.unwrap();
+    let (access, removed_at) = recorded().await;
+    assert_eq!(access, Some(Access::Removed));
+
+    s.revocation_drop_lists(erased).await.unwrap();
+    let (access, erased_at) = recorded().await;
+    assert_eq!(access, Some(Access::Nothing));
+    assert!(erased_at > removed_at);
 }
