@@ -49,6 +49,21 @@ pub(super) async fn copy_doubt(source: &Source<'_>) -> Result<Option<&'static st
     Ok((!here.matches(&holder)).then_some(doubt))
 }
 
+/// Fails while another state of this database claims the upload store. This one is then a clone, which must leave the destination
+/// alone, or has just been restored or promoted. That is no doubt, because the claim of a stopped original expires in minutes.
+pub(super) async fn check_unclaimed(source: &Source<'_>) -> Result<(), Failure> {
+    if source.config.backup.has_destination()
+        && let Some(files) = source.files
+        && let Err(store::Error::NotHolder(why @ Refusal::Claimed)) =
+            files.permit(source.storage).await
+    {
+        let what = format!("cannot write to the backups, because {why}");
+        let hint = "after a failover or a restore, let the server run for three minutes, or run `eider storage adopt`";
+        return Err(Failure::new(FailureKind::Failed, what).hint(hint));
+    }
+    Ok(())
+}
+
 /// Lets the next backup record this database's location.
 ///
 /// # Errors

@@ -136,6 +136,7 @@ impl Record {
         }
 
         // What is erased or revoked in a test must not be repeated when the original is restored.
+        holder::check_unclaimed(source).await?;
         let destination = write::destination(source).await?;
         let doubt = match holder::copy_doubt(source).await? {
             None => holder::destination_doubt(source, &destination).await?,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::store::Store;
 use super::write::{self, Source};
-use super::{catalog, local, records};
+use super::{catalog, holder, local, records};
 use crate::monitoring::backups::{self, BackupState, Schedule};
 use crate::protocol::Failure;
 use crate::runtime::reload::Reloader;
@@ -155,6 +155,8 @@ async fn step(source: &Source<'_>) -> Result<Duration, Failure> {
     };
 
     if is_due {
+        // No attempt is recorded yet, so the backup stays due.
+        holder::check_unclaimed(source).await?;
         attempt.save(storage).await?;
         attempt.is_unfinished = !back_up(source, has_accounts).await?;
         attempt.save(storage).await?;
@@ -191,6 +193,7 @@ async fn has_no_backups(source: &Source<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_database::TestDatabase;
 
     #[test]
     fn a_backup_is_due_once_a_day_and_after_a_failure() {
@@ -213,5 +216,41 @@ mod tests {
         assert_eq!([3, 4].map(|hours| due(&failed, hours)), [false, true]);
         let new = Attempt::postponed(at(2), Some("a".to_owned()));
         assert_eq!([3, 27].map(|hours| due(&new, hours)), [false, true]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn nothing_reaches_the_destination_while_the_upload_store_is_claimed() {
+        let database = TestDatabase::open("eider-claimed-backups").await;
+        let (storage, mut config) = (&*database.storage, database.config.clone());
+        let destination = config.data_directory.with_file_name("backups");
+        let uploads = config.data_directory.with_file_name("uploads");
+        for directory in [&destination, &uploads] {
+            std::fs::create_dir(directory).unwrap();
+        }
+        config.backup.directory = Some(destination.clone());
+        config.uploads.directory = Some(uploads);
+        std::fs::write(config.data_directory.join(crate::revocations::FILE), "").unwrap();
+
+        // A clone lacks the token with which its original has renewed the claim.
+        let files = Files::of(&config).unwrap();
+        files.adopt(storage, false).await.unwrap();
+        storage.meta_set("uploads_claim", b"older").await.unwrap();
+        let source = Source {
+            storage,
+            config: &config,
+            files: Some(&files),
+            sources: None,
+        };
+        assert!(step(&source).await.is_err());
+        assert!(write::run(&source, &|_, _| {}).await.is_err());
+        assert!(records::send_all(&source).await.is_err());
+        assert_eq!(std::fs::read_dir(&destination).unwrap().count(), 0);
+        assert_eq!(Attempt::read(storage).await, Ok(None));
+
+        files.adopt(storage, false).await.unwrap();
+        step(&source).await.unwrap();
+        let attempt = Attempt::read(storage).await.unwrap().unwrap();
+        assert!(!attempt.is_unfinished);
+        database.remove().await;
     }
 }

@@ -141,6 +141,7 @@ pub(crate) async fn run(
     progress: Progress<'_>,
 ) -> Result<BackupWritten, Failed> {
     let _writing = WRITING.lock().await;
+    Box::pin(holder::check_unclaimed(source)).await?;
     let _borrowed = disk::borrow(&source.config.data_directory);
     let written = Box::pin(write(source, progress)).await;
     match &written {
