@@ -4,6 +4,7 @@
 //! However, an old primary that keeps running beside its successor still accepts writes, and so does the server that a DNS name
 //! pointed to before it was changed. All hosts are therefore polled every two seconds. Each promotion starts a new PostgreSQL
 //! timeline, so the primary is the server with the highest timeline. Connections to any other server are then closed.
+//! A single IP address is not polled, but it can move to another server too, so each new connection checks the timeline.
 //!
 //! A server's `Lineage` is its timeline together with its *system identifier*. A primary and its standbys share that
 //! identifier, and `pg_upgrade` creates a new, greater one, so timelines are comparable only within one system. The primary's
@@ -83,8 +84,10 @@ struct PrimaryState {
 pub(super) struct Hosts {
     all: Vec<PgConnectOptions>,
     state: watch::Sender<PrimaryState>,
-    /// Whether the primary can change: there are several hosts, or a DNS name that may resolve differently later.
+    /// Whether the primary can change: the hosts need polling, or the only one is an IP address of another machine.
     may_fail_over: bool,
+    /// Whether there are several hosts, or a DNS name that may resolve differently later.
+    needs_polling: bool,
     is_polling: AtomicBool,
     /// The primary that the files in the data directory named when these hosts were set up. Servers older than it are refused.
     recorded_primary: Lineage,
@@ -172,14 +175,16 @@ impl Hosts {
             Dsn::parse(dsn).map_err(|what| Error::Other(format!("the database address {what}")))?;
         let servers = parsed.servers().map_err(|e| Error::Other(e.to_string()))?;
         let all: Vec<_> = servers.into_iter().map(prepare).collect();
-        let may_fail_over = needs_primary && (all.len() > 1 || all.iter().any(is_dns_name));
+        let needs_polling = needs_primary && (all.len() > 1 || all.iter().any(is_dns_name));
+        let may_fail_over = needs_polling || (needs_primary && all.iter().any(is_remote_ip));
         let directory = config
             .primaries_directory
             .as_ref()
             .filter(|_| may_fail_over);
-        let files = directory.map(|directory| PrimaryFiles::new(directory, &all));
+        let files = directory.map(|directory| PrimaryFiles::new(directory, &all, !needs_polling));
         Ok(Arc::new(Hosts {
             may_fail_over,
+            needs_polling,
             recorded_primary: files.as_ref().map(PrimaryFiles::load).unwrap_or_default(),
             files: files.filter(|_| config.records_primaries),
             is_login_slow: all.iter().map(|_| AtomicBool::new(false)).collect(),
@@ -263,7 +268,7 @@ impl Hosts {
         self: &Arc<Hosts>,
         setup: &Setup,
     ) -> Result<(PgConnection, PrimaryWatch), ConnectError> {
-        if self.may_fail_over {
+        if self.needs_polling {
             self.start_polling().await;
         }
         if self.all.len() == 1 {
@@ -531,6 +536,11 @@ fn is_dns_name(host: &PgConnectOptions) -> bool {
         && name.parse::<IpAddr>().is_err()
 }
 
+fn is_remote_ip(host: &PgConnectOptions) -> bool {
+    let address = host.get_host().parse::<IpAddr>();
+    host.get_socket().is_none() && address.is_ok_and(|address| !address.is_loopback())
+}
+
 fn address(host: &PgConnectOptions) -> String {
     match host.get_socket() {
         Some(socket) => socket.display().to_string(),
@@ -552,3 +562,6 @@ fn combine_errors(failures: &[(String, Error)]) -> Error {
         Error::Other(texts)
     }
 }
+
+#[cfg(test)]
+mod tests;

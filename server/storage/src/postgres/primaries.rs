@@ -1,7 +1,8 @@
 //! Remembers across restarts which PostgreSQL server was the primary, so that an old primary is refused even if it is back first.
 //!
 //! The data directory has one file for each server and database of a connection URL that can fail over. A URL with new addresses
-//! therefore starts afresh, and one that keeps any address keeps what was known.
+//! therefore starts afresh, and one that keeps any address keeps what was known. A single IP address has a file of its own:
+//! with version 0.6.0, an operator could go back to an old primary by naming only its address, which left an outdated file.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -61,11 +62,16 @@ impl Lineage {
 pub(super) struct PrimaryFiles(Vec<PathBuf>);
 
 impl PrimaryFiles {
-    pub(super) fn new(directory: &Path, hosts: &[PgConnectOptions]) -> PrimaryFiles {
+    pub(super) fn new(
+        directory: &Path,
+        hosts: &[PgConnectOptions],
+        is_single_ip: bool,
+    ) -> PrimaryFiles {
+        let kind = if is_single_ip { "single-" } else { "" };
         let file = |host: &PgConnectOptions| {
             let database = host.get_database().unwrap_or(host.get_username());
             let (name, port) = (host.get_host(), host.get_port());
-            directory.join(format!("{FILE_PREFIX}{name}-{port}-{database}").replace('/', "_"))
+            directory.join(format!("{FILE_PREFIX}{kind}{name}-{port}-{database}").replace('/', "_"))
         };
         PrimaryFiles(hosts.iter().map(file).collect())
     }
