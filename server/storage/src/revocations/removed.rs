@@ -1,7 +1,7 @@
 //! Marks that let the servers keep their copies of a removed account's lists, because a restore brings the account back.
 //!
-//! An erasure can follow a removal, when no row leads from the address to the account any more. A mark therefore ends with digests
-//! of the address and of the host. It stays in the database.
+//! An erasure can follow a removal, when no row leads from the address to the account any more. A mark therefore ends with
+//! digests of the address and of the host. It stays in the database.
 
 use super::{Stamp, record};
 use crate::sql::{Dialect, Sql, Statement, Transaction, statement};
