@@ -124,7 +124,8 @@ impl Model {
         let counted = addresses().filter(|chat| !self.settings_of(reader, *chat).is_muted);
         let counts = Vec::from_iter(counted.map(|chat| self.unread(reader, chat)));
         let least: u64 = counts.iter().map(|count| *count.start()).sum();
-        least..=counts.iter().map(|count| *count.end()).sum()
+        let most: u64 = counts.iter().map(|count| *count.end()).sum();
+        least..=most + self.accounts[reader].link_notices
     }
 }
 

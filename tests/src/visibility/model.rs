@@ -80,6 +80,8 @@ pub struct Account {
     pub blocked: BTreeSet<Address>,
     /// For each person, whether this account has approved their presence subscription.
     pub approved: [Verdict; PEOPLE],
+    /// How many messages the server may have sent it about links that have admitted nobody.
+    pub link_notices: u64,
     /// Whether it is in the shared group of host A.
     pub is_in_group: bool,
     /// The rooms that it has ever been subscribed to. The end of a subscription can count as leaving.

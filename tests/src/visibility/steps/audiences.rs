@@ -251,6 +251,7 @@ pub async fn redeem(life: &mut Life<'_>, step: Step) -> Result<()> {
     while verdict == Must && !is_admitted && wait.retry().await {
         is_admitted = is_member(life, who, id).await?;
     }
+    life.model.accounts[inviter].link_notices += u64::from(!is_admitted);
     require!(life.judge(verdict, is_admitted)?);
     life.model.rooms[id].people[who].set_rank(Rank::Member);
     Ok(())
