@@ -82,7 +82,7 @@ fn unrecorded_times(database: &Config) -> [String; 2] {
         ),
         format!(
             "INSERT INTO meta (key, value) SELECT '{OLD_ACCOUNTS_KEY}', {digits} FROM account
-             WHERE created_at <= {now} ORDER BY created_at DESC LIMIT 1"
+             WHERE created_at <= {now} ORDER BY created_at DESC LIMIT 1 ON CONFLICT DO NOTHING"
         ),
     ]
 }

@@ -88,10 +88,11 @@ INSERT INTO revocation (subject, at)
     SELECT 'unrecorded', last_login FROM account WHERE last_login <= extract(epoch FROM now()) * 1000000
     ORDER BY last_login DESC LIMIT 1;
 
--- Until when accounts were created without a record of who chose their names.
+-- Until when accounts were created without a record of who chose their names. A backup that 0.6.0 has written of an
+-- upgraded PostgreSQL database has schema 47, but already has this key.
 INSERT INTO meta (key, value)
     SELECT 'old_accounts_until', convert_to(CAST(created_at AS text), 'UTF8') FROM account
-    WHERE created_at <= extract(epoch FROM clock_timestamp()) * 1000000 ORDER BY created_at DESC LIMIT 1;
+    WHERE created_at <= extract(epoch FROM clock_timestamp()) * 1000000 ORDER BY created_at DESC LIMIT 1 ON CONFLICT DO NOTHING;
 
 CREATE FUNCTION record_revocation() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE

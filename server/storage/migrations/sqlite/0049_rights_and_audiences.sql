@@ -79,10 +79,11 @@ INSERT INTO revocation (subject, at)
     SELECT 'unrecorded', last_login FROM account WHERE last_login <= (unixepoch() + 1) * 1000000
     ORDER BY last_login DESC LIMIT 1;
 
--- Until when accounts were created without a record of who chose their names.
+-- Until when accounts were created without a record of who chose their names. A backup that 0.6.0 has written of an
+-- upgraded PostgreSQL database has schema 47, but already has this key.
 INSERT INTO meta (key, value)
     SELECT 'old_accounts_until', CAST(created_at AS BLOB) FROM account WHERE created_at <= (unixepoch() + 1) * 1000000
-    ORDER BY created_at DESC LIMIT 1;
+    ORDER BY created_at DESC LIMIT 1 ON CONFLICT DO NOTHING;
 
 CREATE TRIGGER revocation_of_changed AFTER UPDATE OF disabled, credentials, device_passwords ON account
 WHEN (old.disabled, old.credentials, old.device_passwords) <> (new.disabled, new.credentials, new.device_passwords) BEGIN

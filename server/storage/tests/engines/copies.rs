@@ -376,12 +376,9 @@ async fn a_restored_older_backup_allows_a_rollback_and_a_new_backup() {
     }
 }
 
-/// Version 0.3 closed a report without deleting its copies of the reported messages, and 0.6.0 kept those from another server.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
-    let directory = Directory::new();
-    let old = directory.file("old");
-    let file = rusqlite::Connection::open(&old).expect("makes a file");
+/// Creates a database with the schema of version 0.6.0, and runs the statements `rows` in it.
+fn create_schema_47(path: &std::path::Path, rows: &str) {
+    let file = rusqlite::Connection::open(path).expect("makes a file");
     let migrations = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/migrations/sqlite"));
     let mut migrations = Vec::from_iter(migrations.unwrap().map(|entry| entry.unwrap().path()));
     migrations.sort();
@@ -389,15 +386,43 @@ async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
         let sql = std::fs::read_to_string(path).expect("reads");
         file.execute_batch(&sql).expect("migrates");
     }
-    let rows = "PRAGMA user_version = 47;
+    file.pragma_update(None, "user_version", 47).unwrap();
+    file.execute_batch(rows).expect("fills it");
+}
+
+/// Version 0.6.0 writes its own schema into a backup of PostgreSQL, with all rows of `meta`.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_from_after_a_rollback_keeps_the_time_of_the_first_upgrade() {
+    let directory = Directory::new();
+    let old = directory.file("old");
+    let rows = "INSERT INTO account (id, host, localpart, credentials, created_at) VALUES (7, 'h', 'a', x'00000000', 2);
+        INSERT INTO meta (key, value) VALUES ('old_accounts_until', CAST('1' AS BLOB))";
+    create_schema_47(&old, rows);
+
+    let restored = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
+    let restoring = eider_storage::restore(&old, &restored, &|_, _| {}).await;
+    restoring.expect("restores");
+    for config in [restored, Config::Sqlite(SqliteConfig::new(&old))] {
+        let s = eider_storage::open(&config).await.expect("opens");
+        let stored = s.meta_get("old_accounts_until").await.unwrap();
+        assert_eq!(stored, Some(b"1".to_vec()));
+        s.close().await;
+    }
+}
+
+/// Version 0.3 closed a report without deleting its copies of the reported messages, and 0.6.0 kept those from another server.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restore_or_a_copy_of_an_old_schema_derives_what_an_upgrade_does() {
+    let directory = Directory::new();
+    let old = directory.file("old");
+    let rows = "
         INSERT INTO account (id, host, localpart, credentials, created_at, last_login) VALUES (7, 'h', 'a', x'00000000', 1, 2);
         INSERT INTO account (id, host, localpart, credentials, created_at) VALUES (8, 'h', 'later', x'00000000', 3);
         INSERT INTO abuse_report (id, host, at, reporter, reported, reason, content, messages, closed_at)
         VALUES ('open', 'h', 1, 'a@h', 'b@h', '', '', '', NULL), ('closed', 'h', 1, 'a@h', 'b@h', '', '', '', 2);
         INSERT INTO reported_message SELECT id, 'm', 'h', 'b@h', 1, 0, '<message/>' FROM abuse_report;
         UPDATE abuse_report SET evidence = '<forwarded/>'";
-    file.execute_batch(rows).expect("fills it");
-    drop(file);
+    create_schema_47(&old, rows);
 
     let restored = Config::Sqlite(SqliteConfig::new(directory.file("restored")));
     let restoring = eider_storage::restore(&old, &restored, &|_, _| {}).await;
