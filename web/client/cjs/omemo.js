@@ -2470,7 +2470,8 @@ var People = class {
     return { address, listed, started, isUnreachable };
   }
   /**
-   * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that may get messages.
+   * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that have keys, and those of them that
+   * may get messages.
    * @param {Published} published
    */
   async learn({ address, listed, started }) {
@@ -2486,10 +2487,10 @@ var People = class {
     }
     await this.announce(address, changes);
     if (JSON.stringify(person) !== before) await this.#base.vault.people.set(address, person);
-    const recipients = person.devices.filter(
-      (device) => listed.includes(device.id) && mayReceive(device) && (started.has(device.id) || device.sessions.some(({ identity }) => identity === device.identity))
+    const reachable = person.devices.filter(
+      (device) => listed.includes(device.id) && (started.has(device.id) || device.sessions.some(({ identity }) => identity === device.identity))
     );
-    return { person, recipients };
+    return { person, reachable, recipients: reachable.filter(mayReceive) };
   }
   /**
    * There is no result if the person's server does not answer.
@@ -3831,12 +3832,13 @@ var Sender = class {
     const { account } = this.#base.session;
     return readers.filter(({ address, recipients }) => address !== account && recipients.length === 0).map(({ address, isUnreachable }) => ({ address, isUnreachable }));
   }
-  /** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
+  /**
+   * Only those that would get messages once they are accepted.
+   * @param {{address: string, person: Person, reachable: Person['devices']}[]} readers
+   */
   #waiting(readers) {
     return readers.flatMap(
-      ({ address, started, person }) => person.devices.filter(
-        (one) => started.has(one.id) && needsChoice(person, one, this.#base.asksUser)
-      ).map((device) => ({ ...describeDevice(device), person: address }))
+      ({ address, person, reachable }) => reachable.filter((one) => needsChoice(person, one, this.#base.asksUser)).map((device) => ({ ...describeDevice(device), person: address }))
     );
   }
   /** Needs the lock. @param {Published[]} published */

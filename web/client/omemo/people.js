@@ -133,7 +133,8 @@ export class People {
     }
 
     /**
-     * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that may get messages.
+     * Needs the lock. Stores what `lookUp` has found, and returns the listed devices that have keys, and those of them that
+     * may get messages.
      * @param {Published} published
      */
     async learn({ address, listed, started }) {
@@ -153,14 +154,13 @@ export class People {
         await this.announce(address, changes);
         if (JSON.stringify(person) !== before) await this.#base.vault.people.set(address, person);
 
-        const recipients = person.devices.filter(
+        const reachable = person.devices.filter(
             (device) =>
                 listed.includes(device.id) &&
-                mayReceive(device) &&
                 (started.has(device.id) ||
                     device.sessions.some(({ identity }) => identity === device.identity)),
         );
-        return { person, recipients };
+        return { person, reachable, recipients: reachable.filter(mayReceive) };
     }
 
     /**

@@ -141,13 +141,14 @@ export class Sender {
             .map(({ address, isUnreachable }) => ({ address, isUnreachable }));
     }
 
-    /** Only those that would get messages once they are accepted. @param {(Published & {person: Person})[]} readers */
+    /**
+     * Only those that would get messages once they are accepted.
+     * @param {{address: string, person: Person, reachable: Person['devices']}[]} readers
+     */
     #waiting(readers) {
-        return readers.flatMap(({ address, started, person }) =>
-            person.devices
-                .filter(
-                    (one) => started.has(one.id) && needsChoice(person, one, this.#base.asksUser),
-                )
+        return readers.flatMap(({ address, person, reachable }) =>
+            reachable
+                .filter((one) => needsChoice(person, one, this.#base.asksUser))
                 .map((device) => ({ ...describeDevice(device), person: address })),
         );
     }

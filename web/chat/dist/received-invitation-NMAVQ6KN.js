@@ -1,0 +1,5 @@
+import"./chunk-QC47TNWF.js";import{$b as h,Bb as l,Ha as m,Hb as r,Ib as f,Jb as v,Pa as e,Pb as $,Ua as u,Wa as d,eb as o,gb as w,lb as p,pa as c}from"./chunk-DHHZL2AB.js";var A=15e3;function J(i){let t=d(i.uri);if(u(t)){if(t===e().address)return p(o.ownInvitation);$(o.acceptInvitation,n=>m`<${M} inviter=${t} invitation=${i} close=${n} />`)}}var I=i=>r(i)||e().groups.invitations.get().some(t=>t.group===i);async function y(i){let{groups:t,conversations:n}=e();return await c(()=>I(i),[t.invitations,n],A),I(i)}async function C(i){let{groups:t,isListCurrent:n}=e();return await c(n.get,[n],A),r(i)&&await t.rights(i).catch(console.warn),r(i)}async function G({uri:i,group:t}){let{people:n,groups:s}=e();if(t&&await C(t))return f(t);let a=await n.acceptInvitation(i);if(t&&await y(t))return await s.join(t),v(t);f(a),t&&p(o.notAdmitted)}function M({inviter:i,invitation:t,close:n}){let s=h(i),a=t.group?o.acceptGroupHint:o.acceptHint;return m`
+        <${l} action=${o.accept} onCancel=${n} onSubmit=${()=>G(t)}>
+            <p>${w(a,{name:s,address:i})}</p>
+        <//>
+    `}export{J as showReceivedInvitation};
