@@ -13,8 +13,11 @@ pub trait SourceHistory: Sql {
         host: &str,
         subject: &str,
     ) -> Result<Vec<(String, bool)>, Error> {
-        // The literal `source` lets the query use the partial index.
-        let sql = "SELECT localpart, disabled = 1 FROM account WHERE host = $1 AND subject = $2 AND source = 5";
+        // The collation and the literal `source` let the query use the partial index.
+        let sql = format!(
+            "SELECT localpart, disabled = 1 FROM account WHERE host = $1 AND subject COLLATE {} = $2 AND source = 5",
+            self.dialect().bytewise()
+        );
         let rows = self.select(statement!(sql, host, subject)).await?;
         rows.all(|row| Ok((row.get(0)?, row.get(1)?)))
     }

@@ -91,6 +91,14 @@ impl Dialect {
         }
     }
 
+    /// The name of the collation that compares bytes.
+    pub(crate) fn bytewise(self) -> &'static str {
+        match self {
+            Dialect::Sqlite => "BINARY",
+            Dialect::Postgres => "\"C\"",
+        }
+    }
+
     /// The keywords that skip a number of rows and return all others.
     pub(crate) fn offset(self) -> &'static str {
         match self {

@@ -31,7 +31,7 @@ ALTER TABLE account ADD COLUMN retired_credentials bytea;
 -- Since when a source without permanent ids has not known its name.
 ALTER TABLE account ADD COLUMN absent_since bigint;
 -- Finds the earlier accounts of somebody whom an OpenID Connect provider has renamed.
-CREATE INDEX account_provider_subject ON account (host, subject) WHERE source = 5;
+CREATE INDEX account_provider_subject ON account (host, subject COLLATE "C") WHERE source = 5;
 
 -- Tells a new password in an account source from the one that a client has saved. It has too few bits to find the password.
 ALTER TABLE client ADD COLUMN password_tag bigint;
