@@ -104,7 +104,7 @@ pub struct Crowd {
     rooms: Option<Rooms>,
     contacts: Option<Contacts>,
     /// Whether the run is meant to lose messages, so that waiting for them is pointless.
-    expects_loss: bool,
+    pub expects_loss: bool,
 }
 
 impl Crowd {

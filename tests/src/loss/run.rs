@@ -583,7 +583,8 @@ async fn cut_power(
             .await
             .context("starting again after a power cut")?;
         // A cut that discards all unsynced writes needs acknowledged messages to lose, however slow the machine is.
-        let discards_all = cut % 2 == 0;
+        // Without syncs, keeping only some of the writes can corrupt the database, and the server would not start.
+        let discards_all = cut % 2 == 0 || crowd.expects_loss;
         if discards_all {
             crowd.wait_for_answers().await?;
         }
