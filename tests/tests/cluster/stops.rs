@@ -139,9 +139,11 @@ async fn an_outdated_saved_session_is_not_resumed() -> Result<()> {
     let edge = &cluster.members[EDGE];
     let (mut mirrored, _) = resume_session(edge, &users[0], &mirrored).await?;
     let (mut ended, _) = resume_session(edge, &users[1], &ended).await?;
-    mirrored.barrier().await?;
+    for client in [&mut mirrored, &mut ended] {
+        let ping = "<ping xmlns='urn:xmpp:ping'/>";
+        client.ask("get", "ahead", ping).await?;
+    }
     mirrored.cut();
-    ended.barrier().await?;
     ended.close().await?;
 
     sql("INSERT INTO saved_session SELECT * FROM aside.sessions")?;
