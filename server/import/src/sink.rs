@@ -153,6 +153,9 @@ pub trait Sink {
     /// Declares that a host admitted users of any server, or that it did not. Most formats do not tell.
     fn federation(&mut self, _host: &str, _is_open: bool) {}
 
+    /// Declares that the source has only some of a host's accounts, so that a missing one proves nothing.
+    fn partial_host(&mut self, _host: &str) {}
+
     /// Declares that the source has a host's whole pubsub service, even if that is empty. Its nodes and items follow as records
     /// of the host.
     fn pubsub_service(&mut self, _host: &str, _domain: &str) -> Result<(), Error> {

@@ -87,6 +87,7 @@ pub struct Staging {
     hosts_with_directory: Vec<String>,
     /// Whether each host admitted users of any server, if the data shows it.
     federation: BTreeMap<String, bool>,
+    partial_hosts: BTreeSet<String>,
     /// The ids of the rooms that were passed to [`Staging::withhold_history`].
     withheld_rooms: BTreeSet<i64>,
     /// The domain of each host's pubsub service, if the data has it.
@@ -142,6 +143,7 @@ impl Staging {
             counts: BTreeMap::new(),
             hosts_with_directory: Vec::new(),
             federation: BTreeMap::new(),
+            partial_hosts: BTreeSet::new(),
             withheld_rooms: BTreeSet::new(),
             pubsub_services: BTreeMap::new(),
         })
@@ -478,6 +480,12 @@ impl Sink for Staging {
     fn federation(&mut self, host: &str, is_open: bool) {
         if self.federation.len() < COUNTS_MAX {
             *self.federation.entry(prepared_host(host)).or_insert(true) &= is_open;
+        }
+    }
+
+    fn partial_host(&mut self, host: &str) {
+        if self.partial_hosts.len() < COUNTS_MAX {
+            self.partial_hosts.insert(prepared_host(host));
         }
     }
 

@@ -242,6 +242,10 @@ impl<'a> Reader<'a> {
                     reader.sink.federation(host, is_open);
                     Ok(())
                 }
+                (ns::EIDER_EXPORT, "partial") => {
+                    reader.sink.partial_host(host);
+                    Ok(())
+                }
                 (ns::EIDER_EXPORT, "group") => reader.group(document, child, host),
                 (ns::EIDER_EXPORT, "directory-group") => {
                     let owner = Owner::host(host);

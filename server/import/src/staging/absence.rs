@@ -35,6 +35,7 @@ impl Staging {
 
         // Data without any account or room of the domain has more likely lost that table.
         let any = "SELECT 1 FROM known WHERE host = ? AND is_room = ?";
+        let is_complete = is_complete && !self.partial_hosts.contains(host);
         if is_complete && self.exists(any, params![host, is_room])? {
             return Ok(true);
         }

@@ -66,6 +66,7 @@ impl Export {
             Selection::Account(account) => {
                 let mut out = open_host(&mut main, root, &account.host).await?;
                 self.user_file(&mut out, &account, &copier).await?;
+                out.element(&Element::new("partial", ns::EIDER_EXPORT), ns::PIE);
                 out.close("host");
                 out.finish().await?;
             }
