@@ -152,6 +152,23 @@ await step("an edit corrects a notification, and one that adds a mention notifie
   await shows("");
   await reload();
 });
+await step("an edit that a later member would see is refused, and its text is kept", async () => {
+  await carla.open("Choir");
+  await carla.say("Before Dora");
+  await carla.reads("Before Dora", "Sent");
+  await succeed("room", "set", ROOM, "hidehistory=1");
+  await succeed("user", "add", at("dora"));
+  await succeed("room", "affiliate", ROOM, "--member", at("dora"));
+
+  await carla.onMessage("Before Dora", "Edit");
+  await carla.fill("Message", "Reworded");
+  await carla.press("Save");
+  await carla.reads("Before Dora", "The original text remains", "Reworded");
+  await carla.lacks("button", "Try again");
+  await carla.inspect("shown-refused-edit");
+  await carla.press("Discard");
+  await carla.lacks(MESSAGES, "Reworded");
+});
 await step("a failure, a forward and a deletion are marked while they are open", async () => {
   await carla.writeTo(address("nobody"), "nobody");
   await carla.say("Anybody?");
