@@ -340,7 +340,7 @@ pub trait Revocations: Sql {
         Ok(plan.unwrap_or_default().revoked)
     }
 
-    /// What a revocation that [deletes texts](RevocationKind::deletes_texts) has deleted. `None` if the archive's owner does not
+    /// The deletion of a revocation that [deletes texts](RevocationKind::deletes_texts). `None` if the archive's owner does not
     /// exist.
     async fn revocation_deletion(
         &self,

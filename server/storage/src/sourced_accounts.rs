@@ -1,4 +1,4 @@
-//! What an account source has shown of an account over time: its subject, changes of its password, and its absence.
+//! The state that an account source has reported for an account: its subject, changes of its password, and its absence.
 
 use async_trait::async_trait;
 

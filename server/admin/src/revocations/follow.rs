@@ -169,7 +169,7 @@ impl Follower {
     }
 }
 
-/// What a database that was set back has lost.
+/// The loss of a database that was set back.
 #[derive(Clone, Copy)]
 struct Loss {
     /// The time of the newest revocation that it has kept.

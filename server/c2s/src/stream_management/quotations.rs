@@ -97,7 +97,7 @@ mod tests {
         Stanza::parse_stored(format!("<message {attributes}>{payload}</message>").into()).unwrap()
     }
 
-    /// What is left of `reply` if `original` is deleted.
+    /// The rest of `reply` after `original` is deleted.
     fn rest(original: &Stanza, reply: &Stanza) -> Option<Stanza> {
         let queued = [original.as_bytes(), reply.as_bytes()];
         let is_original = |stanza: &Stanza| stanza.as_bytes() == original.as_bytes();
